@@ -19,22 +19,29 @@ void cover(std::optional<Interest::Range>& all, uint64_t first, uint64_t last) {
   all = {all ? std::min(all->first, first) : first, all ? std::max(all->last, last) : last, false};
 }
 
-// The subjects of many close messages, from the index, so that their payloads stay on the disk. An empty or missing entry means that
-// the caller has to read the message.
-std::vector<std::string> indexed_subjects(const StreamSetup& stream,
-                                          const std::vector<uint64_t>& seqs) {
+// Store::list(), which also takes the subjects of many close messages from the index, so that their
+// payloads stay on the disk. The caller has to read the messages for which `subjects` has no entry.
+Result<std::vector<uint64_t>> list_with_subjects(
+    const StreamSetup& stream, const store::SubjectFilter& filter, uint64_t from, size_t most,
+    std::vector<Interest::FarMessages::Message>& subjects) {
   constexpr size_t kMinMessages = 16, kMaxAverageDistance = 16;
-  if (seqs.size() < kMinMessages || seqs.back() - seqs.front() > kMaxAverageDistance * seqs.size())
-    return {};
-  std::vector<std::string> subjects(seqs.size());
-  const store::SubjectFilter::Visit visit = [&](uint64_t seq, std::string_view subject) {
-    if (const auto at = std::ranges::lower_bound(seqs, seq); at != seqs.end() && *at == seq)
-      subjects[static_cast<size_t>(at - seqs.begin())] = subject;
+  const store::SubjectFilter::Visit visit = [&subjects](uint64_t seq, std::string_view subject) {
+    subjects.push_back({seq, std::string(subject)});
   };
   store::SubjectFilter all;
   all.visit = &visit;
-  (void)stream.store->list(stream.id, all, seqs.front(), to_size(seqs.back() - seqs.front()) + 1);
-  return subjects;
+  if (most >= kMinMessages && filter.literal.empty() && !filter.matches)
+    return stream.store->list(stream.id, all, from, most);
+  auto listed = stream.store->list(stream.id, filter, from, most);
+  if (!listed || listed.value().size() < kMinMessages) return listed;
+  const std::vector<uint64_t>& seqs = listed.value();
+  if (!filter.literal.empty()) {
+    for (const uint64_t seq : seqs) visit(seq, filter.literal);
+  } else if (const uint64_t span = seqs.back() - seqs.front();
+             span <= kMaxAverageDistance * seqs.size()) {
+    (void)stream.store->list(stream.id, all, seqs.front(), to_size(span) + 1);
+  }
+  return listed;
 }
 
 }  // namespace
@@ -200,18 +207,19 @@ Interest::FarMessages Interest::read(const StreamSetup& stream, const FarRead& w
       continue;
     }
     const size_t most = std::min(to_size(range.last - range.first), wanted.most - 1) + 1;
-    const auto listed = stream.store->list(stream.id, filter, range.first, most);
+    std::vector<FarMessages::Message> subjects;
+    const auto listed = list_with_subjects(stream, filter, range.first, most, subjects);
     if (!listed) {
       found.failed.push_back(range);
       continue;
     }
-    std::vector<std::string> subjects = indexed_subjects(stream, listed.value());
+    auto indexed = subjects.begin();
     auto seq = listed.value().begin();
     for (; seq != listed.value().end() && *seq <= range.last && !is_full(); ++seq) {
       range.first = *seq + 1;
-      if (const auto at = static_cast<size_t>(seq - listed.value().begin());
-          at < subjects.size() && !subjects[at].empty()) {
-        found.messages.push_back({*seq, std::move(subjects[at]), range.is_acknowledged});
+      while (indexed != subjects.end() && indexed->seq < *seq) ++indexed;
+      if (indexed != subjects.end() && indexed->seq == *seq) {
+        found.messages.push_back({*seq, std::move(indexed->subject), range.is_acknowledged});
         continue;
       }
       auto message = stream.store->read(stream.id, *seq);

@@ -140,9 +140,11 @@ void BacklogSweep::read(Interest::FarRead wanted) {
   ++running_->waits;
   shard_.reader().read(shard_.home(), [weak = weak_from_this(), setup = stream_.setup_ref(),
                                        wanted = std::move(wanted)] {
-    return [weak, found = Interest::read(*setup, wanted)] {
+    return [weak, most = wanted.most, found = Interest::read(*setup, wanted)]() mutable {
       const auto self = weak.lock();
       if (self == nullptr) return;
+      // The reader finds the next piece while the reactor deletes this one.
+      self->read({std::exchange(found.rest, {}), most, found.filter});
       (void)self->running_->interest.finish(self->stream_.setup(), found);
       self->end_wait();
     };
