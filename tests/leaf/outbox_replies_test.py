@@ -87,5 +87,19 @@ def test_a_mapping_to_an_import():
         equal(numbers(other, "moved"), list(range(50)))
 
 
+def test_a_mapping_to_another_domain():
+    for binary in (PIPIT, None):
+        with edge(binary=binary, hub=JETSTREAM_HUB.replace("APP {", MAPPING)) as (_, far, here, there, __):
+            config = spoke_config(leaf_port(far)).replace("spoke", "desk") + 'jetstream { store_dir: "@DIR@/js", domain: desk }'
+            with ServerProcess(PIPIT, config=config) as desk:
+                await_links(desk)
+                archive = NatsClient(desk.port())
+                add_stream(archive, "moved", subjects=["moved.>"])
+                meet(archive, there)
+                store(here, 0, 50)
+                wait_empty(here)
+                equal(numbers(archive, "moved"), list(range(50)))
+
+
 if __name__ == "__main__":
     tap(cases(globals()), at_once=3)

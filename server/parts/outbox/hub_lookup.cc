@@ -206,6 +206,7 @@ bool HubLookup::fail_if_temporary(const Error& error) {
       error.api_error == static_cast<uint16_t>(js::JsErr::not_enabled_for_account))
     return false;
   const int64_t now = home_.now_ns();
+  replies_.forget_silences();
   interrupt();
   if (failing_ns_ == 0) failing_ns_ = now;
   if (now - failing_ns_ > kFailingNs) mute_until_ns_ = now + kMuteNs;

@@ -9,7 +9,6 @@
 #include "protocol/jetstream/ack_subject.h"
 #include "protocol/jetstream/outbox_batch.h"
 #include "protocol/jetstream/pub_ack_text.h"
-#include "protocol/quote.h"
 #include "server/broker/broker.h"
 #include "server/broker/reactor.h"
 #include "server/client/js_api/stream_records.h"
@@ -262,7 +261,8 @@ void Outbox::on_answer(const MessageView& message) {
     answer.stream = streams_.number_by_name(receipt.stream);
     streams_.note_batch_offer(answer.stream, message.payload);
     const Entry* const entry = window_.find(answer.seq);
-    if (entry == nullptr && streams_.has_listed()) return;
+    if (entry == nullptr && streams_.has_listed())
+      return lookup_->replies().note_late_reply(receipt, message.payload);
     if (entry != nullptr &&
         !is_from_hub(entry->message.subject, entry->unanswered, receipt, message)) {
       streams_.learn(entry->message.subject, answer.stream);
@@ -288,22 +288,13 @@ bool Outbox::is_from_hub(const std::string& subject, uint32_t unanswered,
                          const js::PubAckText& receipt, const MessageView& message) {
   using Verdict = ReplyFilter::Verdict;
   const Verdict verdict = lookup_->replies().check(subject, receipt, message.payload);
-  if (verdict == Verdict::other_domain) {
-    if (unanswered >= 2)
-      set_fault("the hub's stream does not acknowledge messages on " + subject +
-                "; only the stream " + proto::quoted(receipt.stream.substr(0, 255)) +
-                " of another domain does. If the hub maps them there, remove the subject from its "
-                "own stream");
-    return false;
-  }
-  const HubStreams::Stream* const listed =
-      unanswered > 0 && !receipt.error ? streams_.listed(subject) : nullptr;
-  // The listed stream was available between the attempts, and received neither. So the hub maps the subject to an import.
-  const bool is_imported = verdict != Verdict::accepted && listed != nullptr && unanswered >= 2;
-  if (is_imported) lookup_->replies().accept_in_place_of_listed(receipt.stream, subject);
-  if (is_imported || verdict == Verdict::accepted) {
-    // An imported stream does not reply to the listed stream's batches.
-    if (listed != nullptr && listed->name != receipt.stream)
+  if (verdict == Verdict::accepted) return true;
+  const HubStreams::Stream* const listed = streams_.listed(subject);
+  if (verdict == Verdict::redirected ||
+      (listed != nullptr && unanswered >= 2 && !receipt.error &&
+       lookup_->replies().note_silence(subject, listed->is_standalone, home_.now_ns()))) {
+    // The hub maps the subject to an import or another server, whose stream does not reply to the listed stream's batches.
+    if (listed != nullptr)
       streams_.suspend_batches(streams_.number_of(subject), home_.now_ns() + kListAgeNs);
     return true;
   }

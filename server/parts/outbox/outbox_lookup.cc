@@ -46,6 +46,10 @@ std::map<std::string, uint64_t> Outbox::on_listed() {
 
 // Another lookup begins soon if messages are in doubt.
 void Outbox::on_lookup_failed(const Error& error, int64_t failing_for_ns) {
+  // A hub that fails explains the missing replies, so they are no evidence of a mapping.
+  for (const Entry* const entry : window_.all())
+    if (streams_.listed(entry->message.subject) != nullptr)
+      window_.find(entry->message.seq)->unanswered = 0;
   if (bound_.checked_seq() != 0 && hub_was_always_silent()) end_bound_check(0);
   if (!window_.has_doubts()) {
     lookup_->forget_failures();

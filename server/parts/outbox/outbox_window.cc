@@ -333,6 +333,7 @@ size_t OutboxWindow::subjects() const {
 void OutboxWindow::refused_now(const Answer& answer) {
   Entry* const entry = on_way(answer.seq, answer.attempt);
   if (entry == nullptr) return;
+  entry->unanswered = 0;
   change(*entry, State::waiting);
   break_chain();
 }
