@@ -298,6 +298,7 @@ class Checker {
                                 "room",
                                 "probe",
                                 "imported",
+                                "outbox-stamp",
                                 DefinitionCopies::kName,
                                 Compaction::kName,
                                 Lineage::kName,
