@@ -75,6 +75,55 @@ class Reader {
   bool good_ = true;
 };
 
+std::vector<std::shared_ptr<Segment>> read_segments(Reader& reader) {
+  std::vector<std::shared_ptr<Segment>> segments;
+  const uint32_t segment_count = reader.count(49);
+  for (uint32_t i = 0; i < segment_count; ++i) {
+    auto segment = std::make_shared<Segment>();
+    segment->id = reader.number<uint64_t>();
+    segment->format.key = reader.number<uint64_t>();
+    segment->capacity = reader.number<uint64_t>();
+    segment->end = reader.number<uint64_t>();
+    segment->counted = reader.number<uint64_t>();
+    segment->ids_until_ns = reader.number<int64_t>();
+    const auto flags = reader.number<uint8_t>();
+    segment->sorted = (flags & 1) != 0;
+    segment->poisoned = (flags & 2) != 0;
+    segment->damaged = (flags & 4) != 0;
+    segment->format.version = (flags & 8) != 0 ? 2 : 1;
+    if (segment->format.version == 2) segment->format.base_ns = reader.number<int64_t>();
+    if ((flags & 24) == 24) {
+      segment->format.version = kBlockFormatVersion;
+      segment->format.slots_at = static_cast<uint32_t>(segment->end);
+    }
+    segment->was_examined = (flags & 32) != 0;
+    segments.push_back(std::move(segment));
+  }
+  return segments;
+}
+
+// Releases that cannot read blocks must refuse a store only while it has any.
+uint16_t version_of_state(std::string_view body) {
+  Reader reader(body);
+  reader.number<uint64_t>();
+  reader.number<StreamId>();
+  uint16_t version = kFormatVersion;
+  for (const auto& segment : read_segments(reader))
+    version = std::max(version, segment->format.version);
+  return version;
+}
+
+std::string header_with_version(const Checkpoint& checkpoint, uint32_t version) {
+  std::string out(kHeader, '\0');
+  put(out.data(), kCheckpointMagic);
+  put(out.data() + 4, version);
+  put(out.data() + 8, checkpoint.generation);
+  put(out.data() + 16, uint64_t{checkpoint.body.size()});
+  put(out.data() + 24, checksum(bytes_of(checkpoint.body)));
+  put(out.data() + 32, checksum(bytes_of(out).first(32)));
+  return out;
+}
+
 }  // namespace
 
 std::string encode_settings(const StreamSettings& settings) {
@@ -119,11 +168,13 @@ std::string State::encode(int64_t now_ns) const {
   }
   writer.numbers(static_cast<uint32_t>(kept.size()));
   for (const Segment* segment : kept) {
-    const bool is_format_2 = segment->format.version == 2;
+    const bool is_format_2 = segment->format.version >= 2;  // or 3, which extends it
     writer.numbers(segment->id, segment->format.key, segment->capacity, segment->end,
                    segment->counted, segment->ids_until_ns,
                    static_cast<uint8_t>(segment->sorted | segment->poisoned << 1 |
-                                        segment->damaged << 2 | is_format_2 << 3));
+                                        segment->damaged << 2 | is_format_2 << 3 |
+                                        (segment->format.version == kBlockFormatVersion) << 4 |
+                                        segment->was_examined << 5));
     if (is_format_2) writer.numbers(segment->format.base_ns);
   }
   writer.numbers(static_cast<uint32_t>(streams.size()));
@@ -163,23 +214,7 @@ Result<void> State::decode(std::string_view bytes) {
   Reader reader(bytes);
   next_segment = reader.number<uint64_t>();
   next_stream = reader.number<StreamId>();
-  const uint32_t segment_count = reader.count(49);
-  for (uint32_t i = 0; i < segment_count; ++i) {
-    auto segment = std::make_shared<Segment>();
-    segment->id = reader.number<uint64_t>();
-    segment->format.key = reader.number<uint64_t>();
-    segment->capacity = reader.number<uint64_t>();
-    segment->end = reader.number<uint64_t>();
-    segment->counted = reader.number<uint64_t>();
-    segment->ids_until_ns = reader.number<int64_t>();
-    const auto flags = reader.number<uint8_t>();
-    segment->sorted = (flags & 1) != 0;
-    segment->poisoned = (flags & 2) != 0;
-    segment->damaged = (flags & 4) != 0;
-    segment->format.version = (flags & 8) != 0 ? 2 : 1;
-    if (segment->format.version == 2) segment->format.base_ns = reader.number<int64_t>();
-    segments.push_back(std::move(segment));
-  }
+  segments = read_segments(reader);
   const uint32_t stream_count = reader.count(40);
   for (uint32_t i = 0; i < stream_count; ++i) {
     auto stream = std::make_shared<Stream>();
@@ -241,21 +276,14 @@ Result<void> State::decode(std::string_view bytes) {
 }
 
 std::string encode_checkpoint_header(const Checkpoint& checkpoint) {
-  std::string out(kHeader, '\0');
-  put(out.data(), kCheckpointMagic);
-  put(out.data() + 4, uint32_t{kFormatVersion});
-  put(out.data() + 8, checkpoint.generation);
-  put(out.data() + 16, uint64_t{checkpoint.body.size()});
-  put(out.data() + 24, checksum(bytes_of(checkpoint.body)));
-  put(out.data() + 32, checksum(bytes_of(out).first(32)));
-  return out;
+  return header_with_version(checkpoint, kFormatVersion);
 }
 
 CheckpointVerdict decode_checkpoint(std::string_view bytes, Checkpoint& checkpoint) {
   if (bytes.size() < kHeader || get<uint32_t>(bytes.data()) != kCheckpointMagic ||
       get<uint64_t>(bytes.data() + 32) != checksum(bytes_of(bytes).first(32)))
     return CheckpointVerdict::damaged;
-  if (get<uint32_t>(bytes.data() + 4) > kFormatVersion) return CheckpointVerdict::newer;
+  if (get<uint32_t>(bytes.data() + 4) > kBlockFormatVersion) return CheckpointVerdict::newer;
   const std::string_view body = bytes.substr(kHeader);
   if (get<uint64_t>(bytes.data() + 16) != body.size() ||
       get<uint64_t>(bytes.data() + 24) != checksum(bytes_of(body)))
@@ -266,7 +294,7 @@ CheckpointVerdict decode_checkpoint(std::string_view bytes, Checkpoint& checkpoi
 }
 
 Result<void> save_checkpoint(Vfs& vfs, const Checkpoint& checkpoint, bool* replaces) {
-  const std::string header = encode_checkpoint_header(checkpoint);
+  const std::string header = header_with_version(checkpoint, version_of_state(checkpoint.body));
   for (const char* copy : kCopies) {
     auto file = vfs.open(kFresh, Vfs::Mode::create);
     if (!file) return file.take_error();

@@ -213,6 +213,7 @@ bool FileStore::take_turn() {
   if (roomy && done.on_reserve) reserve_.restore();
   if (index_now) write_an_index();
   if (!done.given_up.empty()) give_up(done.given_up);
+  if (done.drops_spare) reserve_.drop_spare();
   if (done.begins) {
     pressure_.measure(reserve_);
     const std::lock_guard again(mutex_);

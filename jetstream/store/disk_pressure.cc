@@ -2,6 +2,7 @@
 
 #include <algorithm>
 
+#include "jetstream/store/compression.h"
 #include "jetstream/store/id_space.h"
 
 namespace pipit::js::store {
@@ -29,6 +30,7 @@ void DiskPressure::weigh(const State& state, int64_t now_ns) {
   is_short_ = is_critical_ = false;
   if (free_ == kPlenty) return;
   uint64_t stored = 0, largest = 0, waste = 0;
+  const auto uncompressed = segments_to_compress(state);
   for (const auto& segment : state.segments) {
     // The store cannot release the active segment, or one that a snapshot holds.
     if (segment == state.segments.back() || segment->hold.use_count() > 1) continue;
@@ -36,6 +38,8 @@ void DiskPressure::weigh(const State& state, int64_t now_ns) {
     largest = std::max(largest, segment->end);
     if (segment->is_dead(now_ns))
       dead_ += segment->end;
+    else if (uncompressed.contains(segment.get()))
+      waste += std::max(segment->end / 2, copy_gain(*segment));
     else if (const uint64_t gain = copy_gain(*segment); gain >= least_gain(*segment))
       waste += gain;
   }

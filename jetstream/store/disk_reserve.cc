@@ -159,6 +159,11 @@ Result<void> DiskReserve::finish_copy(File& file, uint64_t size) {
   return {};
 }
 
+// An erasure must not find the name missing while a power failure could still bring the file back.
+void DiskReserve::drop_spare() {
+  if (vfs_.remove(kSpareName)) (void)vfs_.sync_names();
+}
+
 Result<void> DiskReserve::wipe() {
   if (auto removed = vfs_.remove(kSpareName); removed)
     PIPIT_TRY(vfs_.sync_names());

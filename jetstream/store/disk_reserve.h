@@ -72,6 +72,7 @@ class DiskReserve {
   Result<void> finish_copy(File& file, uint64_t size);
   // [turn] Takes files that nothing needs any more. One is kept as `spare`, or as `room` if that is too small.
   void recycle(std::vector<std::string> names);
+  void drop_spare();  // [turn]
   // [turn] False if `room` may still have the records of a released segment.
   bool is_room_wiped() const { return is_room_wiped_; }
   // [turn] Durably removes the records of released segments from `spare` and `room`.

@@ -40,7 +40,12 @@ Result<uint64_t> erase_in_file(const std::shared_ptr<File>& file, const SegmentF
     const ParsedRecord& parsed = scan.parsed();
     if (found == SegmentScan::Found::record && parsed.record.kind == RecordKind::message &&
         messages.contains({parsed.record.stream, parsed.record.seq}))
-      erases.push_back({nullptr, static_cast<uint32_t>(scan.offset()), parsed.counted});
+      erases.push_back({nullptr, static_cast<uint32_t>(scan.offset()), parsed.counted,
+                        parsed.record.stream, parsed.record.seq});
+    if (scan.is_bad_block() &&
+        messages.upper_bound({parsed.record.stream, parsed.record.prev_seq}) !=
+            messages.upper_bound({parsed.record.stream, parsed.record.seq}))
+      erases.push_back({nullptr, static_cast<uint32_t>(scan.offset())});
   }
   PIPIT_TRY(bytes.status());
   if (!erases.empty()) PIPIT_TRY(SegmentFiles::erase(*file, format, erases));
@@ -75,7 +80,15 @@ Result<void> erase_in_file_set_aside(Vfs& vfs, const Lineage& lineage, const std
   const auto end =
       erase_in_file(file.value(), header.value()->format, header.value()->capacity, messages);
   if (!end) return end.error();
-  return wipe_file(*file.value(), end.value());
+  const SegmentFormat& format = header.value()->format;
+  if (format.version != kBlockFormatVersion) return wipe_file(*file.value(), end.value());
+  // A repair may need the intact slots after the segment's end. An erasure clears the others.
+  const uint64_t records_end = std::min<uint64_t>(format.slots_at, size_of_file(vfs, name));
+  for (uint64_t at = end.value(); at < records_end; at += kPage) {
+    const std::string zeros(static_cast<size_t>(std::min(kPage, records_end - at)), '\0');
+    PIPIT_TRY(write_all(*file.value(), bytes_of(zeros), at));
+  }
+  return SegmentFiles::erase(*file.value(), format, {});
 }
 
 }  // namespace
@@ -85,10 +98,16 @@ void FileStore::erase(std::span<const Erase> erases, const Segment& active, uint
   unfinished_.insert(unfinished_.end(), erases.begin(), erases.end());
   unswept_.insert(unswept_.end(), erases.begin(), erases.end());
   if (unswept_.empty()) return;
-  auto done = files_.erase(unfinished_);
-  if (done) {
+  const auto attempt = [&]() -> Result<void> {
+    PIPIT_TRY(files_.erase(unfinished_));
     unfinished_.clear();
-    done = erase_copies(active, active_end);
+    return erase_copies(active, active_end);
+  };
+  auto done = attempt();
+  // An erasure in a compressed block needs space for a slot.
+  if (!done && done.error().sys_errno == ENOSPC && reserve_.use()) {
+    done = attempt();
+    reserve_.restore();
   }
   if (done) unswept_.clear();
   const std::lock_guard lock(mutex_);

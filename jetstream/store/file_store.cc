@@ -396,12 +396,7 @@ Result<Receipt> FileStore::append_group(StreamId id, std::span<const NewMessage>
       if (!verdict) return verdict.take_error();
       Record record = record_of(stream, first + i, messages[i], verdict.value().evicts, clock_);
       if (absent) record.kind = RecordKind::skip;
-      if (!packed.empty() && !packed[i].empty()) {
-        record.packed = packed[i];
-        record.packed_headers = static_cast<uint32_t>(record.headers.size());
-        record.packed_total = static_cast<uint32_t>(record.headers.size() + record.payload.size());
-        record.headers = record.payload = {};
-      }
+      if (!packed.empty()) use_packed(record, packed[i]);
       if (group || messages[i].needs_earlier) {
         record.group_first = first;
         record.group_last = last;

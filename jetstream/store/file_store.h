@@ -287,6 +287,7 @@ class FileStore final : public Store {
     std::shared_ptr<Segment> segment;  // where it is written
     // If it begins the segment:
     bool begins = false;
+    bool drops_spare = false;  // the store is idle, and returns what compression has freed
     bool grows = false;  // segments are larger from this one on
     std::string checkpoint;
     std::vector<std::shared_ptr<Segment>> given_up;  // segments that the checkpoint does not name

@@ -25,7 +25,7 @@ Bytes FileWindow::at(uint64_t offset, size_t least) {
     buffer_ = std::make_unique_for_overwrite<std::byte[]>(wanted);
     capacity_ = wanted;
   }
-  auto count = read_all(*file_, std::span(buffer_.get(), wanted), offset);
+  auto count = read_all(*file_, std::span(buffer_.get(), wanted), offset, patience_);
   if (!count) {
     status_ = count.take_error();
     return {};
@@ -34,6 +34,16 @@ Bytes FileWindow::at(uint64_t offset, size_t least) {
   loaded_at_ = offset;
   loaded_ = Bytes(buffer_.get(), count.value());
   return loaded_;
+}
+
+Result<Bytes> FileWindow::read_unbuffered(std::span<std::byte> into, uint64_t offset) const {
+  if (file_ == nullptr) {
+    const Bytes rest = loaded_.subspan(to_size(std::min(offset, size_)));
+    return rest.first(std::min(rest.size(), into.size()));
+  }
+  const auto count = read_all(*file_, into, offset, patience_);
+  if (!count) return count.error();
+  return Bytes(into.first(count.value()));
 }
 
 std::optional<ParsedRecord> FileWindow::record_at(uint64_t offset, const SegmentFormat& format,

@@ -22,6 +22,9 @@ class FileWindow {
   // The first `size` bytes of the file, `ahead` bytes with each read. size() becomes less if a read finds the end earlier.
   FileWindow(std::shared_ptr<File> file, uint64_t size, size_t ahead = kBytes)
       : file_(std::move(file)), size_(size), ahead_(ahead) {}
+  // The same for a file that outlives this.
+  FileWindow(File& file, uint64_t size, size_t ahead, Patience patience)
+      : file_(std::shared_ptr<File>(), &file), size_(size), ahead_(ahead), patience_(patience) {}
   // Bytes that are in memory already. They outlive this.
   explicit FileWindow(Bytes bytes) : size_(bytes.size()), loaded_(bytes) {}
   // At most `most` bytes of the file, with an exact size(). Passes on the error of opening it.
@@ -36,6 +39,10 @@ class FileWindow {
   std::optional<ParsedRecord> record_at(uint64_t offset, const SegmentFormat& format, bool verify,
                                         uint64_t most = kMaxRecord);
 
+  // Reads the file's present contents, also beyond size(), and leaves the window as it is. Returns the filled part of `into`.
+  Result<Bytes> read_unbuffered(std::span<std::byte> into, uint64_t offset) const;
+
+  void fail(const Error& error) { status_ = error; }
   bool has_failed() const { return !status_.ok(); }
   Result<void> status() const { return status_; }
 
@@ -43,6 +50,7 @@ class FileWindow {
   std::shared_ptr<File> file_;
   uint64_t size_ = 0;
   size_t ahead_ = 0;
+  Patience patience_ = Patience::wait;
   std::unique_ptr<std::byte[]> buffer_;
   size_t capacity_ = 0;
   uint64_t loaded_at_ = 0;

@@ -39,6 +39,11 @@ Result<std::shared_ptr<File>> LogWriter::create_file(const Segment& segment, boo
     if (SegmentHeader old; read_segment_header(bytes, old) == SegmentVerdict::good)
       header.earlier = old.format;
   }
+  // cut_batch() recognises a file's earlier contents by their headers, and compressed blocks have too few.
+  if (header.earlier.version == kBlockFormatVersion) {
+    PIPIT_TRY(file.truncate(0));
+    laid_end_ = 0;
+  }
   PIPIT_TRY(file.allocate(segment.capacity));
   PIPIT_TRY(file.truncate(segment.capacity));
   std::string bytes;

@@ -7,7 +7,7 @@ store_sources = files('bloom_filter.cc', 'commit.cc', 'count.cc', 'due.cc', 'fil
   'segment_files.cc', 'segment_scan.cc', 'sequence_set.cc', 'state.cc', 'subject_merge.cc', 'trim.cc', 'vfs.cc',
   'file_window.cc', 'memory_limit.cc', 'memory_room.cc', 'memory_vfs.cc', 'index_writer.cc', 'index_format.cc',
   'log_writer.cc', 'record_format1.cc', 'record_format2.cc', 'token_index.cc', 'running_counts.cc',
-  'part_count.cc', 'subject_counter.cc', 'subject_limit.cc', 'subject_tails.cc')
+  'decoded_blocks.cc', 'record_block.cc', 'compression.cc', 'part_count.cc', 'subject_counter.cc', 'subject_limit.cc', 'subject_tails.cc')
 subdir('platform')
 # These run at the start, in the background or on request.
 store_cold = files('check.cc', 'checkpoint.cc', 'definition_copies.cc', 'definitions.cc', 'disk_activity.cc', 'disk_limit.cc',
@@ -15,7 +15,7 @@ store_cold = files('check.cc', 'checkpoint.cc', 'definition_copies.cc', 'definit
   'part_memory.cc', 'prefetch.cc', 'recovery.cc', 'scrub.cc', 'segment_copy.cc', 'stream_list.cc', 'tidy.cc',
   'external_sort.cc', 'index_builder.cc', 'index_sort.cc', 'bad_blocks.cc', 'write_health.cc',
   'compaction.cc', 'folder_audit.cc', 'id_space.cc', 'lineage.cc', 'loss_record.cc', 'salvage.cc', 'salvage_search.cc',
-  'disk_pressure.cc', 'restored_ranges.cc', 'segment_insert.cc')
+  'block_erasure.cc', 'disk_pressure.cc', 'restored_ranges.cc', 'segment_insert.cc')
 store_lib = static_library('pipit_store', store_sources, kwargs: folder_library,
   cpp_args: ['-Wconversion'], override_options: one_part + no_exceptions + busy,
   dependencies: [xxhash, lz4, threads])

@@ -26,6 +26,14 @@ std::string pack(std::string_view headers, std::string_view payload) {
   return packed;
 }
 
+void use_packed(Record& record, std::string_view packed) {
+  if (packed.empty()) return;
+  record.packed = packed;
+  record.packed_headers = static_cast<uint32_t>(record.headers.size());
+  record.packed_total = static_cast<uint32_t>(record.headers.size() + record.payload.size());
+  record.headers = record.payload = {};
+}
+
 Result<void> unpack(Record& record, std::string& buffer) {
   if (record.packed_total == 0) return {};
   buffer.resize(record.packed_total);

@@ -12,6 +12,8 @@ namespace pipit::js::store {
 
 // Both together, compressed; empty if that would save less than an eighth.
 std::string pack(std::string_view headers, std::string_view payload);
+// Replaces the headers and payload of a record with the result of pack(), unless that is empty.
+void use_packed(Record& record, std::string_view packed);
 // Sets headers and payload of a record to views into `buffer`, if it is packed. For one whose
 // body is good; a forged one is an error.
 Result<void> unpack(Record& record, std::string& buffer);

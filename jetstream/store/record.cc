@@ -101,10 +101,12 @@ SegmentVerdict read_segment_header(Bytes bytes, SegmentHeader& header) {
   const std::byte* const at = bytes.data();
   if (get<uint32_t>(at) != kSegmentMagic || get<uint64_t>(at + 56) != XXH3_64bits(at, 56))
     return SegmentVerdict::damaged;
-  if (get<uint16_t>(at + 4) > kFormatVersion) return SegmentVerdict::newer;
+  if (get<uint16_t>(at + 4) > kBlockFormatVersion) return SegmentVerdict::newer;
   header.id = get<uint64_t>(at + 8);
   header.format = {get<uint64_t>(at + 16), get<int64_t>(at + 40), get<uint16_t>(at + 4)};
   header.capacity = get<uint64_t>(at + 24);
+  if (header.format.version == kBlockFormatVersion)
+    header.format.slots_at = static_cast<uint32_t>(header.capacity);
   header.boot = get<uint64_t>(at + 32);
   header.earlier = {get<uint64_t>(at + 48), 0, get<uint16_t>(at + 6)};
   return SegmentVerdict::good;

@@ -1,5 +1,5 @@
 // Records, batches and segments as bytes. docs/STORE_FORMAT.md describes them, and record_test.cc compares its example
-// with what is written here. Only format 2 is written; format 1 is still read. Pure; any thread.
+// with what is written here. Format 3 is format 2 with compressed blocks; format 1 is only read. Pure; any thread.
 //
 // Every checksum is XXH3 of 64 bits. Those of headers cover the segment's key and the offset, so a block that belongs
 // elsewhere, or to a file's earlier life, is never taken for one that belongs here. A header's checksum also covers a
@@ -22,6 +22,8 @@ using Bytes = std::span<const std::byte>;
 inline Bytes bytes_of(std::string_view text) { return std::as_bytes(std::span(text)); }
 
 constexpr uint16_t kFormatVersion = 2;  // of segments and checkpoints
+// Of segments with blocks (record_block.h), and of the checkpoints that list one.
+constexpr uint16_t kBlockFormatVersion = 3;
 constexpr uint32_t kSegmentHeader = 64;
 constexpr uint32_t kBatchHeader = 40;
 constexpr uint32_t kMaxRecord = 72u << 20;  // above any max_payload; larger lengths are damage
@@ -45,6 +47,7 @@ struct SegmentFormat {
   uint64_t key = 0;
   int64_t base_ns = 0;  // records of format 2 store their time as the distance from this one
   uint16_t version = kFormatVersion;
+  uint32_t slots_at = 0;  // in format 3, the end of the segment (block_erasure.h)
 };
 
 struct SegmentHeader {
@@ -66,6 +69,7 @@ enum class RecordKind : uint8_t {
   stream_put = 3,   // subject: the stream's name, payload: its settings
   stream_drop = 4,  // the stream and all of it is deleted
   skip = 5,         // the stream's last sequence becomes `seq`; there is no message
+  block = 6,        // compressed messages after `prev_seq`, up to `seq`; only in format 3
 };
 
 // A message's id as it is kept: 128 bits of XXH3.

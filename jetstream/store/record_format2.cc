@@ -1,4 +1,4 @@
-// Writes and reads the records of format 2. docs/STORE_FORMAT.md has the layout.
+// Writes and reads the records of formats 2 and 3. docs/STORE_FORMAT.md has the layout.
 #include <array>
 #include <bit>
 #include <cstddef>
@@ -44,14 +44,6 @@ class Front {
   size_t size_ = 0;
 };
 
-// Times are stored as differences, with wraparound.
-int64_t distance(int64_t from, int64_t to) {
-  return static_cast<int64_t>(static_cast<uint64_t>(to) - static_cast<uint64_t>(from));
-}
-int64_t moved(int64_t from, int64_t by) {
-  return static_cast<int64_t>(static_cast<uint64_t>(from) + static_cast<uint64_t>(by));
-}
-
 uint64_t flags_of(const Record& record) {
   const bool is_packed = record.packed_total != 0;
   const uint64_t id = record.id_size > 0 && !is_packed ? kIdInHeaders : kHashedId;
@@ -96,7 +88,9 @@ bool read_fields(Bytes bytes, const SegmentFormat& format, ParsedRecord& parsed,
 
   const size_t id_bytes = (flags & kHashedId) != 0 ? kHashedIdBytes : 0;
   const uint64_t kind = (flags >> kKindShift) + 1;
-  if (!in.ok() || kind > static_cast<uint64_t>(RecordKind::skip) || size > kMaxRecord ||
+  const RecordKind last_kind =
+      format.version == kBlockFormatVersion ? RecordKind::block : RecordKind::skip;
+  if (!in.ok() || kind > static_cast<uint64_t>(last_kind) || size > kMaxRecord ||
       subject > UINT16_MAX || id_bytes + subject > size || (stream | batch) > UINT32_MAX)
     return false;
   const uint64_t total = (flags & kPacked) != 0 ? packed_total : size - id_bytes - subject;
@@ -212,7 +206,7 @@ Erasure erasure_of(Bytes bytes, const SegmentFormat& format, uint64_t offset) {
 void write_record(std::string& out, const Record& record, const SegmentFormat& format,
                   uint64_t offset) {
   using namespace format2;
-  PIPIT_ASSERT(format.version == kFormatVersion);
+  PIPIT_ASSERT(format.version >= kFormatVersion);
   const uint64_t flags = flags_of(record);
   const size_t id_bytes = (flags & kHashedId) != 0 ? kHashedIdBytes : 0;
   const size_t size = id_bytes + record.most_size() - kMostAroundRecord;

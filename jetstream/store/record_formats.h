@@ -24,6 +24,14 @@ Erasure erasure_of(Bytes bytes, uint64_t offset);
 
 namespace format2 {
 
+// Times are stored as differences, with wraparound.
+constexpr int64_t distance(int64_t from, int64_t to) {
+  return static_cast<int64_t>(static_cast<uint64_t>(to) - static_cast<uint64_t>(from));
+}
+constexpr int64_t moved(int64_t from, int64_t by) {
+  return static_cast<int64_t>(static_cast<uint64_t>(from) + static_cast<uint64_t>(by));
+}
+
 // The first byte of batches and records. It depends on the key, so a search for headers seldom
 // stops in text, in a reused file's old records, or in a crafted payload.
 constexpr char first_byte(uint64_t key) { return static_cast<char>(0x81 + key % 126); }

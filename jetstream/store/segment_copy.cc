@@ -4,6 +4,7 @@
 #include <span>
 #include <string>
 
+#include "jetstream/store/compression.h"
 #include "jetstream/store/file_window.h"
 #include "jetstream/store/record.h"
 #include "jetstream/store/segment_scan.h"
@@ -31,17 +32,20 @@ size_t bytes_worth_reading(std::span<const IndexEntry> entries) {
 
 Result<void> SegmentCopy::write_records(File* file) {
   SegmentWriter writer(file, segment->format);
+  BlockCompressor compressor(writer);
   damaged.clear();
   for (auto& [id, target] : targets) {
     target.copied = 0;
     target.counted = 0;
     target.with_ids = {};
-    for (const SourcePart& from : target.sources) PIPIT_TRY(copy_part(id, from, writer));
+    for (const SourcePart& from : target.sources) PIPIT_TRY(copy_part(id, from, compressor));
   }
+  PIPIT_TRY(compressor.flush());
+  saved_bytes = compressor.saved_bytes();
   return writer.finish(*segment);
 }
 
-Result<void> SegmentCopy::copy_part(StreamId id, const SourcePart& from, SegmentWriter& writer) {
+Result<void> SegmentCopy::copy_part(StreamId id, const SourcePart& from, BlockCompressor& writer) {
   Target& target = targets[id];
   const std::shared_ptr<Segment>& source = from.part->segment;
   const auto cannot_read = [&](const Error& error) {
@@ -56,6 +60,7 @@ Result<void> SegmentCopy::copy_part(StreamId id, const SourcePart& from, Segment
   auto data = files_.data(*source);
   if (!data) return data.take_error();
   FileWindow bytes(std::move(data).value(), source->end);
+  BlockReader blocks;
   std::vector<IndexEntry> entries;
   for (uint32_t next = 0; next < index.size(); next += kCopiedAtOnce) {
     entries.resize(std::min(kCopiedAtOnce, index.size() - next));
@@ -70,14 +75,15 @@ Result<void> SegmentCopy::copy_part(StreamId id, const SourcePart& from, Segment
         bytes.set_ahead(ahead);
         read_end = entry.offset + ahead;
       }
-      const auto parsed =
-          bytes.record_at(entry.offset, source->format, verify_, most_record_bytes(entry));
+      const auto parsed = blocks.message_at(bytes, source->format, entry.offset, entry.seq, verify_,
+                                            most_record_bytes(entry));
       if (bytes.has_failed()) return cannot_read(bytes.status().error());
       if (!parsed || !parsed->body_good) {
         damaged.emplace_back(id, entry.seq);
         continue;
       }
-      PIPIT_TRY(writer.add(parsed->record));
+      // Compressed messages stay so, because a copy that grew could not free a full disk.
+      PIPIT_TRY(writer.add(parsed->record, target.compresses || blocks.is_at(entry.offset)));
       if (target.copied++ == 0) target.range.first = entry.seq;
       target.range.last = entry.seq;
       target.counted += entry.bytes;

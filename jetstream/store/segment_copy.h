@@ -1,5 +1,5 @@
 // SegmentCopy: writes the remaining messages of some sealed segments into a new one, stream by stream, and makes its
-// index. The copy has format 2 whatever its sources have. tidy.cc chooses the sources and puts the copy in their place.
+// index. The copy has format 3 if it has compressed blocks, and otherwise format 2. tidy.cc chooses the sources and puts the copy in their place.
 //
 // One thread, without the store's lock unless a method says otherwise: sealed segments change only by erasure.
 #pragma once
@@ -20,7 +20,7 @@
 
 namespace pipit::js::store {
 
-class SegmentWriter;
+class BlockCompressor;
 
 class SegmentCopy {
  public:
@@ -37,6 +37,7 @@ class SegmentCopy {
   struct Target {
     std::vector<SourcePart> sources;
     int64_t ids_after_ns = 0;    // newer ids are kept, even those of deleted messages
+    bool compresses = false;     // StreamSettings::compress
     uint32_t copied = 0;         // messages
     SequenceRange range;         // from the first to the last of them
     SequenceSet with_ids;        // those of them that have an id
@@ -67,12 +68,14 @@ class SegmentCopy {
   std::map<StreamId, Target> targets;
   std::shared_ptr<Segment> segment;
   bool makes_room = false;                             // on a disk that is full, or nearly
+  bool is_for_compression = false;                     // and useless unless that saves enough
+  uint64_t saved_bytes = 0;                            // by compression; write_records() sets it
   bool lacks_room_for_ids = false;                     // the records did fit, but not the index
   std::vector<std::pair<StreamId, uint64_t>> damaged;  // messages that could not be copied
   std::shared_ptr<Segment> unreadable;  // the source that write_records() could not read
 
  private:
-  Result<void> copy_part(StreamId id, const SourcePart& from, SegmentWriter& writer);
+  Result<void> copy_part(StreamId id, const SourcePart& from, BlockCompressor& writer);
   Result<void> pass_index(const std::shared_ptr<File>& file, IndexSink& sink);
 
   SegmentFiles& files_;

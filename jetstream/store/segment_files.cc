@@ -8,6 +8,7 @@
 #include <memory>
 #include <utility>
 
+#include "jetstream/store/block_erasure.h"
 #include "jetstream/store/index_builder.h"
 #include "jetstream/store/index_writer.h"
 #include "jetstream/store/packing.h"
@@ -76,6 +77,7 @@ void SegmentFiles::forget(const Segment& segment) {
 
 size_t SegmentFiles::bytes() {
   size_t bytes = cache_.bytes() / 32 * 33;  // with the nodes that find them
+  bytes += decoded_.bytes();
   const std::lock_guard lock(mutex_);
   for (const auto& open : open_) bytes += sizeof(Open) + open->index_bytes;
   return bytes;
@@ -180,8 +182,15 @@ Result<StoredMessage> SegmentFiles::read(File& file, const SegmentFormat& format
   if (!n) return n.take_error();
   std::string unpacked;
   const auto there = message_in(bytes_of(bytes).first(n.value()), format, entry, unpacked);
-  if (!there) return there.error();
-  const MessageView& view = there.value();
+  BlockRef block;
+  if (!there) {
+    auto read = decoded_.read(file, format, bytes_of(bytes).first(n.value()), {&entry, 1},
+                              entry.seq, patience);
+    if (!read) return read.take_error();
+    block = std::move(read).value();
+    if (!block) return there.error();
+  }
+  const MessageView& view = block ? block->messages.front() : there.value();
   return StoredMessage{view.seq, view.ts_ns, std::string(view.subject), std::string(view.headers),
                        std::string(view.payload)};
 }
@@ -209,7 +218,8 @@ BlockRef SegmentFiles::read_run(File& file, const SegmentFormat& format,
     if (!message) break;
     block->messages.push_back(message.value());
   }
-  if (block->messages.empty()) return {};
+  if (block->messages.empty())
+    return decoded_.read(file, format, there, entries, first_seq, patience).value_or(nullptr);
   block->memory_bytes = size;
   for (const std::string& each : unpacked) block->memory_bytes += each.size();
   return block;
@@ -220,11 +230,12 @@ Result<MessageView> SegmentFiles::message_in(Bytes bytes, const SegmentFormat& f
                                              const IndexEntry& entry, std::string& unpacked) const {
   ReadMeter::count(ReadMeter::Kind::record, 1);
   auto parsed = read_record(bytes, format, entry.offset, verify_);
-  if (!parsed || !parsed->body_good || (verify_ && parsed->record.seq != entry.seq))
+  if (!parsed || !parsed->body_good || parsed->record.kind == RecordKind::block ||
+      (verify_ && parsed->record.seq != entry.seq))
     return damaged("a message is damaged");
   Record& record = parsed->record;
   if (record.packed_total != 0) PIPIT_TRY(unpack(record, unpacked));
-  return MessageView{record.seq, record.ts_ns, record.subject, record.headers, record.payload};
+  return view_of_record(record);
 }
 
 Result<void> SegmentFiles::erase(std::vector<Erase> all) {
@@ -245,6 +256,13 @@ Result<void> SegmentFiles::erase(std::vector<Erase> all) {
 
 Result<void> SegmentFiles::erase(File& file, const SegmentFormat& format,
                                  std::span<const Erase> erases) {
+  std::vector<Erase> records;
+  if (format.version == kBlockFormatVersion) {
+    auto others = erase_in_blocks(file, format, erases);
+    if (!others) return others.take_error();
+    records = std::move(others).value();
+    erases = records;
+  }
   std::vector<Erasure> bodies;
   bool has_new_checksums = false;
   for (const Erase& each : erases) {
@@ -266,6 +284,7 @@ Result<void> SegmentFiles::erase(File& file, const SegmentFormat& format,
 }
 
 Result<void> SegmentFiles::cut_to_records(Vfs& vfs, const Segment& segment) {
+  if (segment.format.version == kBlockFormatVersion) return {};  // only its slots follow
   auto file = vfs.open(SegmentFiles::data_name(segment.id), Vfs::Mode::existing);
   if (!file) return file.error().sys_errno == ENOENT ? Result<void>() : file.take_error();
   const auto size = file.value()->size();

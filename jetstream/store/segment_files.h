@@ -11,6 +11,7 @@
 #include <mutex>
 #include <set>
 
+#include "jetstream/store/decoded_blocks.h"
 #include "jetstream/store/index_file.h"
 #include "jetstream/store/state.h"
 #include "jetstream/store/vfs.h"
@@ -97,6 +98,7 @@ class SegmentFiles {
 
   Vfs& vfs_;
   BlockCache cache_;
+  mutable DecodedBlocks decoded_;
   const size_t build_bytes_;
   const bool verify_;
   const size_t open_max_;

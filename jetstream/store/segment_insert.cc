@@ -5,8 +5,10 @@
 #include <optional>
 #include <utility>
 
+#include "jetstream/store/compression.h"
 #include "jetstream/store/file_window.h"
 #include "jetstream/store/lineage.h"
+#include "jetstream/store/record_block.h"
 #include "jetstream/store/segment_writer.h"
 
 namespace pipit::js::store {
@@ -26,29 +28,30 @@ class Insertion {
       if (!opened) return opened.take_error();
       bytes_.emplace(std::move(opened).value()).set_ahead(kPage);
       source_ = message.file;
+      blocks_ = {};
     }
-    const auto parsed = bytes_->record_at(message.offset, source_->format, true);
+    const auto parsed =
+        blocks_.message_at(*bytes_, source_->format, message.offset, message.seq, true);
     PIPIT_TRY(bytes_->status());
     if (!parsed || !parsed->body_good)
       return Error{Errc::io, 0, "check", source_->name + " has changed while it was read"};
     if (segment_ && (writer_->end() >= kMostBytes || segment_->live >= kMostRecords))
       PIPIT_TRY(finish());
     PIPIT_TRY(select_part(stream, message.seq, message.ts_ns));
-    const auto offset = writer_->add(parsed->record);
-    if (!offset) return offset.error();
-    index_->add(parsed->record, offset.value(), message.counted);
+    PIPIT_TRY(compressor_->add(parsed->record,
+                               stream.settings.compress || blocks_.is_at(message.offset)));
     part_->last_seq = message.seq;
     part_->count = ++part_->live;
     part_->live_bytes += message.counted;
     ++segment_->live;
     segment_->counted = segment_->live_bytes += message.counted;
-    note_time(stream, message.ts_ns);
     return {};
   }
 
   // Keeps the id of a deleted message, after the stream's last add(). `seq` is the place for a part without messages.
   Result<void> add_id(Stream& stream, const IdRow& row, uint64_t seq) {
     PIPIT_TRY(select_part(stream, seq, row.ts_ns));
+    PIPIT_TRY(compressor_->flush());
     index_->add_id(row);
     note_time(stream, row.ts_ns);
     return {};
@@ -56,6 +59,8 @@ class Insertion {
 
   Result<void> finish() {
     if (!segment_) return {};
+    PIPIT_TRY(compressor_->flush());
+    compressor_.reset();
     PIPIT_TRY(writer_->finish(*segment_));
     PIPIT_TRY(file_->sync());
     PIPIT_TRY(SegmentFiles::write_index(vfs_, *segment_, std::exchange(indexes_, {}), true));
@@ -82,6 +87,13 @@ class Insertion {
       writer_.emplace(file_.get(), segment_->format);
     }
     if (indexes_.contains(stream.id)) return {};
+    if (compressor_) PIPIT_TRY(compressor_->flush());
+    compressor_ = std::make_unique<BlockCompressor>(
+        *writer_, [this, &stream](const Record& message, uint64_t offset) {
+          index_->add(message, offset, message.counted());
+          note_time(stream, message.ts_ns);
+        });
+    segment_->was_examined = segment_->was_examined || stream.settings.compress;
     indexes_[stream.id] = index_ = std::make_shared<LiveIndex>();
     part_ = std::make_shared<Part>();
     part_->segment = segment_;
@@ -103,9 +115,11 @@ class Insertion {
   std::shared_ptr<Segment> after_;
   const SourceFile* source_ = nullptr;
   std::optional<FileWindow> bytes_;   // of `source_`
+  BlockReader blocks_;                // of `source_`
   std::shared_ptr<Segment> segment_;  // that is being written
   std::shared_ptr<File> file_;
   std::optional<SegmentWriter> writer_;
+  std::unique_ptr<BlockCompressor> compressor_;  // for the current stream
   LiveParts indexes_;
   std::shared_ptr<Part> part_;  // of the current stream
   std::shared_ptr<LiveIndex> index_;

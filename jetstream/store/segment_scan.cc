@@ -81,8 +81,10 @@ bool SegmentScan::batch_at(uint64_t position) {
   return true;
 }
 
-bool SegmentScan::record_at(uint64_t position) {
-  const auto parsed = bytes_.record_at(position, format_, verify_);
+bool SegmentScan::record_at(uint64_t position, bool is_expected) {
+  auto parsed = bytes_.record_at(position, format_, verify_);
+  if ((parsed || is_expected) && block_.load(bytes_, format_, position, parsed))
+    parsed = block_.head();
   if (!parsed || parsed->record.batch < number_) return false;
   parsed_ = *parsed;
   if (parsed_.body_good || parsed_.record.kind != RecordKind::stream_put) return true;
@@ -112,20 +114,31 @@ bool SegmentScan::damaged_record_at(uint64_t position) {
 }
 
 SegmentScan::Found SegmentScan::next() {
-  const Found found = find_next();
-  return bytes_.has_failed() ? Found::end : found;
+  is_bad_block_ = false;
+  if (rest_of_block_.empty()) {
+    const Found found = find_next();
+    if (bytes_.has_failed()) return Found::end;
+    if (found != Found::record || parsed_.record.kind != RecordKind::block) return found;
+    is_bad_block_ = !block_.is_at(offset_);
+    if (is_bad_block_) return Found::damage;
+    rest_of_block_ = block_.messages();
+  }
+  parsed_ = rest_of_block_.front();
+  rest_of_block_ = rest_of_block_.subspan(1);
+  return Found::record;
 }
 
 SegmentScan::Found SegmentScan::find_next() {
   offset_ = position_;
   has_bad_header_ = false;
   const bool expected = remaining_ > 0 || batch_end_ == 0;  // a record
-  if (expected && (record_at(position_) || damaged_record_at(position_))) return take_record();
+  if (expected && (record_at(position_, true) || damaged_record_at(position_)))
+    return take_record();
   // Where a batch should begin there may be a record of it, if its own header is damaged.
   for (uint64_t at = find_header(bytes_, format_, position_); at < bytes_.size();
        at = find_header(bytes_, format_, at + 1)) {
     const bool batch = batch_at(at);
-    if (!batch && !record_at(at)) continue;
+    if (!batch && !record_at(at, false)) continue;
     if (at != position_) {
       position_ = at;
       return Found::damage;

@@ -7,6 +7,8 @@
 //
 // If a record header fails its check, the scan tries it with each bit flipped, to learn which message is damaged.
 // Otherwise it searches for the next valid header, and the bytes in between count as damage.
+//
+// A compressed block yields one record for each of its messages, all at the block's offset.
 #pragma once
 #include <map>
 #include <optional>
@@ -17,6 +19,7 @@
 
 #include "jetstream/store/file_window.h"
 #include "jetstream/store/record.h"
+#include "jetstream/store/record_block.h"
 #include "jetstream/store/store.h"
 
 namespace pipit::js::store {
@@ -36,6 +39,8 @@ class SegmentScan {
   bool has_bad_header() const { return has_bad_header_; }  // or definition, by one bit
   uint64_t offset() const { return offset_; }              // of what was found
   uint64_t damage_end() const { return position_; }        // of `damage`: [offset, damage_end)
+  // Of `damage`: true if it is one block, whose header is in parsed().
+  bool is_bad_block() const { return is_bad_block_; }
 
   // After `end`: where the last thing found ends, and whether nothing can be missing behind it: the
   // last batch is there with all of its records.
@@ -45,7 +50,7 @@ class SegmentScan {
  private:
   Found find_next();
   bool batch_at(uint64_t position);
-  bool record_at(uint64_t position);
+  bool record_at(uint64_t position, bool is_expected);
   bool damaged_record_at(uint64_t position);
   Found take_record();
 
@@ -61,6 +66,9 @@ class SegmentScan {
   uint32_t remaining_ = 0;  // records of it
   bool whole_tail_ = true;
   bool has_bad_header_ = false;
+  bool is_bad_block_ = false;
+  BlockReader block_;
+  std::span<const ParsedRecord> rest_of_block_;
   std::string mended_;  // what parsed_ refers to then
 };
 

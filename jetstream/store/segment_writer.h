@@ -24,6 +24,7 @@ class SegmentWriter {
       bytes_.resize(kBatchHeader);
       ++batch_.number;
     }
+    has_blocks_ = has_blocks_ || record.kind == RecordKind::block;
     batch_.stream = record.stream;
     batch_.last_seq = record.seq;
     record.batch = batch_.number;
@@ -35,10 +36,12 @@ class SegmentWriter {
     return offset;
   }
 
-  // Writes the last batch and the header, without an fsync, and sets the end of the segment.
+  // Writes the last batch and the header, without an fsync, and sets the segment's end and version.
   Result<void> finish(Segment& segment) {
     PIPIT_TRY(end_batch());
     segment.end = segment.capacity = end();
+    segment.format.version = has_blocks_ ? kBlockFormatVersion : kFormatVersion;
+    segment.format.slots_at = has_blocks_ ? static_cast<uint32_t>(end()) : 0;
     if (file_ == nullptr) return {};
     std::string header;
     write_segment_header(header, {segment.id, segment.format, segment.capacity});
@@ -62,6 +65,7 @@ class SegmentWriter {
   File* const file_;
   const SegmentFormat format_;
   BatchHeader batch_;
+  bool has_blocks_ = false;
   std::string bytes_;                 // of that batch
   uint64_t offset_ = kSegmentHeader;  // where it begins
 };

@@ -413,6 +413,7 @@ Result<void> State::apply(const Record& record, uint64_t offset, bool body_good,
       if (record.ts_ns != 0) stream.last_ts_ns = record.ts_ns;
       return {};
     case RecordKind::stream_drop:
+    case RecordKind::block:  // never in the active segment
       break;
   }
   return {};

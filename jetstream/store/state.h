@@ -41,10 +41,13 @@ struct Segment {
   uint32_t live = 0;              // messages
   int64_t ids_until_ns = 0;       // until then it is kept for the ids of what was deleted
   int64_t copy_at_ns = 0;      // monotonic; a copy could not read it, and none begins before then
+  int64_t compress_at_ns = 0;  // the same after a copy for compression has failed
   uint32_t erased = 0;         // bodies overwritten since it was opened
   bool sorted = false;         // stream by stream
   bool poisoned = false;       // a sync of it failed: to be written again elsewhere
   bool damaged = false;        // some of it is not what was written
+  bool was_examined = false;   // for compression, which is not tried again
+  bool has_compressed_copy = false;  // which has replaced it
   bool being_indexed = false;  // somebody writes its index just now
   // Whoever reads it without the store's lock, for longer than one question, keeps a copy of this.
   std::shared_ptr<const bool> hold = std::make_shared<bool>(true);

@@ -5,6 +5,7 @@
 #include <cerrno>
 #include <utility>
 
+#include "jetstream/store/compression.h"
 #include "jetstream/store/file_store.h"
 #include "jetstream/store/id_space.h"
 #include "jetstream/store/lineage.h"
@@ -142,12 +143,13 @@ bool FileStore::roll_for_space() {
   if (tight && (health_.is_full() || health_.fault() || !options_.shares_disk))
     enough = kWorthReleasingBytes;
   if (health_.is_displaced()) return false;
-  uint64_t dead = 0;
+  uint64_t dead = 0, compressed = 0;
   const int64_t now = dead_at();
   if (health_.is_full() || health_.is_on_reserve()) release_unneeded_ids(state_, clock_, now);
   for (const auto& segment : state_.segments) {
     if (!segment->may_go(now) || segment == state_.segments.back()) continue;
     dead += (tight || is_near_disk_limit_) && is_roomy(*segment) ? segment->end : segment->capacity;
+    if (segment->has_compressed_copy) compressed += segment->end;
     // The index is all that a rewrite has left of a segment with only ids.
     if (health_.is_failing() && segment->sorted && segment->counted == 0)
       dead += size_of_file(vfs_, SegmentFiles::index_name(segment->id));
@@ -156,9 +158,11 @@ bool FileStore::roll_for_space() {
   if (dead == 0 || std::any_of(pending_.begin(), pending_.end(), begins)) return false;
   // Publishers who try again and again would keep a full disk blocked, and this is what ends it.
   if (!health_.is_full() && health_.is_pausing()) return false;
-  if (dead < enough && (tight || !health_.is_full())) return false;
+  // A busy store releases the sources of compressed copies with its next segment, and reuses their files.
+  const bool shrinks = compressed >= segment_bytes() / 4 && clock_.monotonic_ns() >= idle_at_ns_;
+  if (dead < enough && !shrinks && (tight || !health_.is_full())) return false;
   must_roll_ = true;
-  batch_for(0, false);
+  batch_for(0, false).drops_spare = shrinks;
   return true;
 }
 
@@ -174,7 +178,18 @@ Result<bool> FileStore::rewrite_some() {
     was_purged = health_.is_full_after_purge() && pending_.empty() && unindexed_.empty();
   }
   auto rewrite = choose_rewrite();
-  const Result<void> copied = rewrite ? copy(*rewrite) : Result<void>();
+  // On a full disk the copy needs all of its space at once, so its size has to be known first.
+  Result<void> copied;
+  if (rewrite && (rewrite->makes_room || rewrite->is_for_compression))
+    copied = rewrite->write_records(nullptr);
+  if (rewrite && copied && rewrite->is_for_compression &&
+      !saves_enough(rewrite->saved_bytes, rewrite->segment->end)) {
+    const std::lock_guard lock(mutex_);
+    rewrite->sources.front().segment->was_examined = true;
+    moved_ += rewrite->segment->end;
+    return true;
+  }
+  if (rewrite && copied) copied = copy(*rewrite);
   const bool is_copied = rewrite && copied;
   if (!copied && copied.error().sys_errno == EIO) note_unreadable(copied.error());
   bool has_forgotten = false;
@@ -184,6 +199,9 @@ Result<bool> FileStore::rewrite_some() {
     // A bad block must not keep the other segments from their turn.
     if (!copied && copied.error().sys_errno == EIO && rewrite->unreadable)
       rewrite->unreadable->copy_at_ns = clock_.monotonic_ns() + kRestAfterFailedCopyNs;
+    if (!copied && rewrite->is_for_compression)
+      rewrite->sources.front().segment->compress_at_ns =
+          clock_.monotonic_ns() + kRestAfterFailedCopyNs;
     if (!copied) compaction_.postpone(*rewrite->sources.front().segment);
     const int64_t now = dead_at();
     if (!is_copied && health_.is_full() && health_.is_failing() &&
@@ -324,6 +342,15 @@ std::optional<SegmentCopy> FileStore::choose_rewrite() {
     if (due && std::ranges::find(all, due) < std::ranges::find(all, written_to_) && is_usable(due))
       run = {due};
   }
+  bool is_for_compression = false;
+  if (run.empty() && !is_near_disk_limit_ && !waits_for_merge_) {
+    const auto uncompressed = segments_to_compress(state_);
+    for (size_t i = 0; run.empty() && !uncompressed.empty() && all[i] != written_to_; ++i)
+      if (uncompressed.contains(all[i].get()) && is_usable(all[i]) &&
+          all[i]->compress_at_ns <= clock_.monotonic_ns() && copy_bytes(*all[i]) / 2 <= room)
+        run = {all[i]};
+    is_for_compression = !run.empty();
+  }
   const bool chosen = !run.empty();
   const size_t worst = is_near_disk_limit_ ? most_wasteful_segment(is_usable) : all.size();
   const auto is_worth_a_copy = [&](const std::shared_ptr<Segment>& segment) {
@@ -371,6 +398,7 @@ std::optional<SegmentCopy> FileStore::choose_rewrite() {
 
   SegmentCopy rewrite(files_, options_.verify);
   rewrite.makes_room = chosen && tight;
+  rewrite.is_for_compression = is_for_compression;
   for (const auto& segment : run) {
     rewrite.sources.push_back({segment, segment->erased});
   }
@@ -391,6 +419,7 @@ std::optional<SegmentCopy> FileStore::choose_rewrite() {
         }
       }
       rewrite.targets[id].sources.push_back({part, std::move(gone)});
+      rewrite.targets[id].compresses = stream->settings.compress;
       base_ns = std::max(base_ns, part->newest_ns);
       const int64_t window = stream->settings.duplicate_window_ns;
       rewrite.targets[id].ids_after_ns =
@@ -404,14 +433,14 @@ std::optional<SegmentCopy> FileStore::choose_rewrite() {
   rewrite.segment->id = state_.next_segment++;
   rewrite.segment->format = {Lineage::next_key(state_, vfs_), base_ns};
   rewrite.segment->sorted = true;
+  rewrite.segment->was_examined =
+      std::ranges::any_of(rewrite.targets, [](const auto& each) { return each.second.compresses; });
   return rewrite;
 }
 
 Result<void> FileStore::copy(SegmentCopy& rewrite) {
   Segment& segment = *rewrite.segment;
   const std::string name = SegmentFiles::data_name(segment.id);
-  // On a full disk the copy needs all of its space at once, so its size has to be known first.
-  if (rewrite.makes_room) PIPIT_TRY(rewrite.write_records(nullptr));
   std::unique_lock turn(turn_mutex_, std::defer_lock);
   if (rewrite.makes_room) turn.lock();
   auto opened = rewrite.makes_room ? reserve_.open_copy(name, segment.end)
@@ -498,6 +527,8 @@ bool FileStore::adopt(SegmentCopy& rewrite) {
       rewrite.segment->ids_until_ns =
           std::max(rewrite.segment->ids_until_ns, source.segment->ids_until_ns);
     source.segment->ids_until_ns = 0;
+    source.segment->has_compressed_copy =
+        rewrite.saved_bytes > 0 && source.segment->format.version != kBlockFormatVersion;
   }
   for (const auto& [id, seq] : rewrite.damaged) {
     Stream* const stream = state_.find(id);
