@@ -1,6 +1,6 @@
-// bit_flips: a store of some 64 KiB with three streams, left by a kill and closed, in both formats, with one bit of
+// bit_flips: a store of some 64 KiB with three streams, left by a kill and closed, in each format, with one bit of
 // one of its files flipped, one after another. It proves for each: the store opens; every message
-// that is read is the one that was sent; at most one is gone, and that one is reported, by the
+// that is read is the one that was sent; at most one message or block is gone, and that is reported, by the
 // listener and in lost() of its stream; nothing else is; no sequence comes twice; and each stream keeps its
 // definition, as does a message that defines a consumer. The reserve,
 // which is empty space, is left out.
@@ -14,6 +14,7 @@
 #include <map>
 
 #include "jetstream/store/file_store.h"
+#include "jetstream/store/record_block.h"
 #include "tests/sim/format1.h"
 #include "tests/sim/sim_vfs.h"
 
@@ -24,7 +25,7 @@ using namespace js::store;
 
 class Flips final : public StoreListener {
  public:
-  Flips(bool closed, int format) {
+  Flips(bool closed, int format) : flip_cost_(format == 3 ? kBlockMessages : 1) {
     options_.segment_bytes = 64u << 10;
     store_ = open();
     if (store_) fill(closed, format);
@@ -84,13 +85,21 @@ class Flips final : public StoreListener {
       if (n / 20 % 2 == 1 || n % 3 == 0) settle();
     }
     settle();
+    if (format == 3) compress();
     if (closed && !store_->close()) return fail("no close");
     store_.reset();
     vfs_.kill();
     if (format == 1 && convert_to_format1(vfs_, [] { return true; }).value_or(0) == 0)
       return fail("no conversion to format 1");
+    if (vfs_.bytes("checkpoint.a")[4] != format) return fail("the store has another format");
     for (const std::string& name : vfs_.names())
-      if (name != "reserve") files_[name] = vfs_.bytes(name);
+      if (name != "reserve" && (format != 3 || name != "spare")) files_[name] = vfs_.bytes(name);
+  }
+
+  void compress() {
+    store_.reset();
+    store_ = open();
+    while (store_->tidy()) settle();
   }
 
   static constexpr uint64_t kMessages = 260;
@@ -142,7 +151,7 @@ class Flips final : public StoreListener {
     uint64_t gone = 0;
     for (size_t stream = 0; stream < kStreams && fault_.empty(); ++stream)
       gone += check(ids_[stream], sent_[stream]);
-    if (gone > 1) return fail(std::to_string(gone) + " messages are gone");
+    if (gone > flip_cost_) return fail(std::to_string(gone) + " messages are gone");
     losses_ += gone;
     if ((told_ > 0) != (gone > 0)) return fail("the listener was not told of a loss");
   }
@@ -164,26 +173,29 @@ class Flips final : public StoreListener {
 
   // How many are gone of one stream.
   uint64_t check(StreamId id, const std::deque<Sent>& all) {
-    std::vector<SequenceRange> gone;
+    SequenceRange gone;
+    uint64_t count = 0;
     for (uint64_t seq = 1; seq <= all.size(); ++seq) {
       const Sent& sent = all[seq - 1];
       auto message = store_->read(id, seq);
       if (!message.is_found())
-        gone.push_back({seq, seq});
+        gone = {count++ == 0 ? seq : gone.first, seq};
       else if (message.value().payload != sent.payload || message.value().subject != sent.subject)
         fail("another message is read");
     }
     settle();
     const auto lost = store_->lost(id);
     if (!lost) fail("a stream is gone");
-    if (lost && lost.value() != gone) fail("what is gone is not what is reported as lost");
-    if (lost && store_->state(id).value().messages != all.size() - gone.size())
+    if (lost && lost.value() != std::vector(count > 0 ? 1U : 0U, gone))
+      fail("what is gone is not what is reported as lost");
+    if (lost && store_->state(id).value().messages != all.size() - count)
       fail("the count is wrong");
     auto receipt = store_->append(id, {"s.0", {}, "p", 1, 0, {}});
     if (!receipt || receipt.value().seq <= all.size()) fail("a sequence comes twice");
-    return gone.size();
+    return count;
   }
 
+  const uint64_t flip_cost_;  // the most messages
   SimVfs vfs_{7};
   SimClock clock_;
   FileStoreOptions options_;
@@ -200,7 +212,7 @@ class Flips final : public StoreListener {
 
 int main(int argc, char** argv) {
   const uint64_t step = std::max(argc > 1 ? std::strtoull(argv[1], nullptr, 10) : 1, 1ULL);
-  std::vector<std::pair<bool, int>> stores{{false, 2}, {true, 2}, {false, 1}, {true, 1}};
+  std::vector<std::pair<bool, int>> stores{{false, 2}, {true, 2}, {false, 1}, {true, 1}, {true, 3}};
   // A second argument selects one store, so that a full run can be divided.
   if (argc > 2) stores = {stores.at(std::strtoul(argv[2], nullptr, 10))};
   for (const auto& [closed, format] : stores) {

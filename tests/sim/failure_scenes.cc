@@ -5,6 +5,7 @@
 #include <set>
 
 #include "jetstream/config/job_keys.h"
+#include "jetstream/store/record_block.h"
 #include "jetstream/transfer/backup_writer.h"
 #include "protocol/rfc3339.h"
 
@@ -611,6 +612,50 @@ class FastBatches final : public Scene {
   std::multimap<std::string, std::string> confirmed_;
 };
 
+// While the disk fails, a consumer reads blocks, a message in one is erased, and another segment is compressed.
+class Blocks final : public Scene {
+  void prepare(SimJetStream& server) override {
+    create(server, "Z", R"("compression":"s2")");
+    fill(server, "Z.a", Texts(all_.begin(), all_.begin() + 12));
+    must(server.api("STREAM.MSG.DELETE.Z", R"({"seq":1,"no_erase":true})"));
+    expect(server.files().compact().ok(), "no compaction");
+    expect_payloads(server, "Z", Texts(all_.begin() + 1, all_.begin() + 12));
+    const auto read =
+        server.files().read_ahead(server.stream("Z")->id, 2, 1, js::store::Patience::wait);
+    expect(read && read->memory_bytes >= js::store::kBlockBytes, "the message is in no block");
+    fill(server, "Z.a", Texts(all_.begin() + 12, all_.end()));
+    must(add_consumer(server, "Z", "w"));
+  }
+  void act(SimJetStream& server) override {
+    is_erased_ = is_success(server.api("STREAM.MSG.DELETE.Z", R"({"seq":2})"));
+    worker_.work(server, 3);
+    (void)server.api("STREAM.MSG.DELETE.Z", R"({"seq":13,"no_erase":true})");
+    (void)server.files().compact().ok();
+  }
+  void finish(SimJetStream& server) override {
+    expect(!is_erased_ || !has(payloads(server, "Z"), all_[1]), "an erased message is back");
+    for (const char* const request : {R"({"seq":2})", R"({"seq":13})"})
+      (void)server.api("STREAM.MSG.DELETE.Z", request);
+    Texts wanted(all_.begin() + 2, all_.end());
+    std::erase(wanted, all_[12]);
+    expect_payloads(server, "Z", wanted);
+    worker_.drain(server);
+    worker_.expect_seen(wanted);
+  }
+  // It does not compress alone.
+  static std::string stem() {
+    std::string text;
+    for (uint32_t state = 1; text.size() < 700;) {
+      state = state * 1664525 + 1013904223;
+      text += static_cast<char>('a' + (state >> 16) % 26);
+    }
+    return text;
+  }
+  const Texts all_ = numbered(stem(), 18);
+  Worker worker_{"Z", "w"};
+  bool is_erased_ = false;
+};
+
 template <class T>
 NamedScene named(const char* name) {
   return {name, [] { return std::unique_ptr<Scene>(std::make_unique<T>()); }};
@@ -638,6 +683,7 @@ std::vector<NamedScene> failure_scenes() {
           named<Schedules>("schedules"),
           named<Backups>("backups"),
           named<Compaction>("compaction"),
+          named<Blocks>("blocks"),
           named<Deletions>("deletions"),
           named<FastBatches>("batches"),
           uncached<CopiedRollups>("copies"),

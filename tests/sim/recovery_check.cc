@@ -105,7 +105,7 @@ std::string RecoveryCheck::run() {
     if (stream.created <= sure_ && stream.dropped == 0 && !stream.maybe_dropped &&
         !recovered.streams.contains(id) && !ending_.flipped)
       fail("an acknowledged stream is gone");
-  if (lost_to_the_flip_ > 1) fail("a flipped bit cost more than a message");
+  if (lost_to_the_flip_ > ending_.flip_cost) fail("a flipped bit cost more than a record");
   return fault_;
 }
 

@@ -15,6 +15,7 @@
 #include <cstring>
 
 #include "jetstream/store/file_store.h"
+#include "jetstream/store/record_block.h"
 #include "tests/sim/clock_steps.h"
 #include "tests/sim/format1.h"
 #include "tests/sim/recovery_check.h"
@@ -45,6 +46,7 @@ class Simulation final : public StoreListener {
     if (seed % 4 == 1) options_.part_bytes = 0;  // segments are merged whenever they can be
     if (seed % 5 == 0) options_.filter_bytes = below(2000);
     if (seed % 5 < 2) options_.compact_interval_ns = 1'000'000'000;
+    stresses_blocks_ = seed % 4 == 2;
     has_steps_ = seed % 11 < 3;  // a step ends the checks of expiry and of deleted ids
   }
 
@@ -186,7 +188,7 @@ class Simulation final : public StoreListener {
     settings.discard_new = below(5) == 0;
     settings.discard_new_per_subject = settings.discard_new && below(2) == 0;
     settings.async = below(6) == 0;
-    settings.compress = below(3) == 0;
+    settings.compress = below(3) == 0 || stresses_blocks_;
     if (below(3) == 0) settings.max_age_ns = static_cast<int64_t>(1 + below(200)) * 10'000'000;
     settings.duplicate_window_ns = window_ns_;
     return settings;
@@ -253,7 +255,7 @@ class Simulation final : public StoreListener {
       if (stream.messages.empty()) return;
       const uint64_t first = stream.messages.begin()->first + below(stream.last_seq + 1);
       const SequenceRange range{first, first + below(4)};
-      const bool erase = below(3) == 0;
+      const bool erase = below(3) == 0 || stresses_blocks_;
       auto receipt = store_->remove(id, range, erase);
       const bool any =
           std::any_of(stream.messages.begin(), stream.messages.end(), [&](auto& entry) {
@@ -530,7 +532,7 @@ class Simulation final : public StoreListener {
         end.inside = true;
       }
       // Not also where a failed sync has taken something: that would be two faults at once.
-      if (below(4) == 0 && !has_failed_) end.flipped = flip_a_bit(disk);
+      if (below(4) == 0 && !has_failed_) flip_a_bit(disk, end);
       Deaf listener;
       auto opened = FileStore::open(disk, clock_, listener, options_);
       if (!opened) return fail("open: " + opened.error().text);
@@ -545,14 +547,15 @@ class Simulation final : public StoreListener {
   };
 
   // Of what was written, not of the empty space behind it.
-  bool flip_a_bit(SimVfs& disk) {
+  void flip_a_bit(SimVfs& disk, Ending& end) {
     const std::vector<std::string> names = disk.names();
     std::string& bytes = disk.bytes(names[below(names.size())]);
     const size_t used = bytes.find_last_not_of('\0') + 1;
-    if (used == 0) return false;
+    if (used == 0) return;
+    if (bytes.starts_with("PSEG\3")) end.flip_cost = kBlockMessages;
     const uint64_t bit = below(used * 8);
     bytes[bit / 8] = static_cast<char>(bytes[bit / 8] ^ (1 << bit % 8));
-    return true;
+    end.flipped = true;
   }
 
   bool is_gone() const {
@@ -565,6 +568,7 @@ class Simulation final : public StoreListener {
   SimClock clock_;
   ClockSteps steps_{clock_, std::mt19937_64(random_)()};
   bool has_steps_ = false;
+  bool stresses_blocks_ = false;  // all streams are compressed, and all deletions erase
   bool was_set_ = false;  // the clock, which tells the store nothing of its steps
   FileStoreOptions options_;
   std::unique_ptr<FileStore> store_;

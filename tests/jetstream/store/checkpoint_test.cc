@@ -55,7 +55,7 @@ TEST_CASE("a checkpoint of a later version is refused with a message") {
   SimVfs vfs(1);
   REQUIRE(save_checkpoint(vfs, {3, "body"}).ok());
   std::string& bytes = vfs.bytes("checkpoint.b");
-  put(bytes.data() + 4, uint32_t{kFormatVersion + 1});
+  put(bytes.data() + 4, uint32_t{kBlockFormatVersion + 1});
   put(bytes.data() + 32, checksum(std::as_bytes(std::span(bytes)).first(32)));
   auto loaded = load_checkpoint(vfs);
   REQUIRE_FALSE(loaded.ok());

@@ -293,7 +293,7 @@ TEST_CASE("a segment of a later version says so") {
   SegmentHeader header;
   CHECK(read_segment_header(bytes_of(bytes), header) == SegmentVerdict::good);
   CHECK(header.capacity == 4096);
-  bytes[4] = kFormatVersion + 1;
+  bytes[4] = kBlockFormatVersion + 1;
   CHECK(read_segment_header(bytes_of(bytes), header) == SegmentVerdict::damaged);
   put(bytes.data() + 56, checksum(bytes_of(bytes).first(56)));
   CHECK(read_segment_header(bytes_of(bytes), header) == SegmentVerdict::newer);

@@ -1,0 +1,366 @@
+// Proves that blocks make compressed streams small, that only their stores change format, and that erasure, damage, repair and
+// full disks keep their promises for messages that share a block.
+#include <algorithm>
+#include <cstdint>
+#include <map>
+#include <random>
+#include <string>
+#include <utility>
+
+#include <doctest/doctest.h>
+
+#include "jetstream/store/check.h"
+#include "jetstream/store/record_block.h"
+#include "tests/jetstream/store/store_fixture.h"
+
+namespace pipit::js::store::compression_test {
+namespace {
+
+struct Compressed : StoreFixture {
+  std::mt19937_64 random{vfs.random()};
+  std::map<uint64_t, std::string> sent;  // the payloads that have to be readable
+
+  Compressed() { make({.duplicate_window_ns = 1'000'000'000, .compress = true}); }
+
+  // LZ4 stores such bytes as they are, so a search in the files finds them.
+  std::string noise(size_t size) {
+    std::string bytes(size, '\0');
+    for (char& byte : bytes) byte = static_cast<char>(random());
+    return bytes;
+  }
+  std::string event() {
+    return R"({"secret":")" + noise(24) +
+           R"(","level":"info","service":"checkout","region":"eu-west-1","method":"POST",)"
+           R"("path":"/api/v1/orders","status":200,"agent":"Mozilla/5.0 X11 Linux x86_64"})";
+  }
+  std::string secret_of(uint64_t seq) const { return sent.at(seq).substr(15, 16); }
+  void publish(const std::string& payload) {
+    ++clock.wall;
+    sent[append("s." + std::to_string(sent.size() % 7), payload).value().seq] = payload;
+  }
+  void restart() {
+    REQUIRE(store->close().ok());
+    open();
+  }
+  void compress() {
+    restart();
+    tidy_all();
+    restart();
+  }
+  void fill(int count = 200) {
+    for (int i = 0; i < count; ++i) publish(event());
+    compress();
+    REQUIRE(checkpoint_version() == kBlockFormatVersion);
+  }
+  void erase(uint64_t seq) {
+    REQUIRE(store->remove(id, {seq, seq}, true).ok());
+    sent.erase(seq);
+    settle();
+  }
+  void cut_power() {
+    store.reset();
+    vfs.power_cut();
+    open();
+  }
+
+  uint32_t checkpoint_version() { return get<uint32_t>(&vfs.bytes("checkpoint.a")[4]); }
+  std::string segment_name() {
+    for (const std::string& name : vfs.names())
+      if (name.ends_with(".seg") && vfs.bytes(name)[4] == kBlockFormatVersion) return name;
+    FAIL("no segment has blocks");
+    return {};
+  }
+  std::string index_name() { return segment_name().substr(0, 16) + ".idx"; }
+  static bool has_text(SimVfs& disk, const std::string& text) {
+    return std::ranges::any_of(disk.names(), [&](const std::string& name) {
+      return disk.bytes(name).find(text) != std::string::npos;
+    });
+  }
+  size_t unreadable(FileStore& from) const {
+    size_t count = 0;
+    for (const auto& [seq, payload] : sent) {
+      const auto message = from.read(id, seq);
+      count += !message.is_found() || message.value().payload != payload;
+    }
+    return count;
+  }
+  // Also with a rebuilt index, and by the tools that scan segments.
+  void check_all() {
+    CHECK(unreadable(*store) == 0);
+    while (store->scrub()) {
+    }
+    REQUIRE(store->close().ok());
+    store.reset();
+    CHECK(check(vfs, false).value().sound());
+    REQUIRE(vfs.remove(index_name()).ok());
+    open();
+    CHECK(unreadable(*store) == 0);
+    tidy_all();
+    CHECK(messages() == sent.size());
+    CHECK(listener.lost_.empty());
+  }
+
+  // After much noise LZ4 searches in long steps, until it finds a match. So without message 3 it misses the short repeats of
+  // message 4, and the first block grows.
+  void fill_with_a_block_that_grows() {
+    std::string repeats;
+    for (int i = 0; i < 60; ++i) {
+      const std::string word = noise(7);
+      repeats.append(word).append(word).append(word);
+    }
+    for (const std::string& payload : {noise(3900), noise(3900), std::string(200, 'x'), repeats})
+      publish(payload);
+    fill(80);
+  }
+};
+
+TEST_CASE_FIXTURE(Compressed, "small messages take less than half their size, after one rewrite") {
+  fill();
+  CHECK(vfs.bytes(segment_name()).size() + vfs.bytes(index_name()).size() <
+        store->state(id).value().bytes / 2);
+  CHECK(store->last(id, "s.3").value().seq == 200);
+  CHECK(store->read_now(id, 70).value().payload == sent[70]);
+  const BlockRef ahead = store->read_ahead(id, 60, 100, Patience::wait);
+  REQUIRE(ahead != nullptr);
+  CHECK(ahead->messages.size() > 1);
+  for (const MessageView& each : ahead->messages) CHECK(each.payload == sent[each.seq]);
+  vfs.cold = true;
+  CHECK(store->read_now(id, 71).error().code == Errc::timeout);
+  vfs.cold = false;
+  check_all();
+  CHECK(store->counts().compaction_bytes == 0);
+}
+
+TEST_CASE_FIXTURE(
+    Compressed,
+    "a block keeps headers, ids, TTLs and gaps, beside large messages and other streams") {
+  StreamId other = 0;
+  REQUIRE(store->create_stream("other", {.compress = true}, 1, other).ok());
+  const std::string headers = "NATS/1.0\r\nNats-Msg-Id: in headers\r\n\r\n";
+  sent = {{5, std::string(500, 'x')}, {9, event()}};
+  REQUIRE(
+      store->append_at(id, 0, 5, {"a", headers, sent[5], 77, clock.wall + 9, "in headers"}).ok());
+  REQUIRE(store->append_at(id, 5, 9, {"b", {}, sent[9], 55, kNeverExpires, "elsewhere"}).ok());
+  for (int i = 0; i < 20; ++i) {
+    publish(i == 10 ? noise(2 * kLargestInBlock) : event());
+    REQUIRE(store->append(other, {"o", {}, sent[9]}).ok());
+  }
+  fill(100);
+  check_all();
+  CHECK(store->read(id, 5).value().headers == headers);
+  CHECK(store->read(id, 9).value().ts_ns == 55);
+  CHECK(store->find_id(id, "in headers", 0).value() == 5);
+  CHECK(store->find_id(id, "elsewhere", 0).value() == 9);
+  CHECK(store->due(id, clock.wall, 10).value().size() == 1);
+  CHECK(store->read(other, 20).value().payload == sent[9]);
+}
+
+TEST_CASE_FIXTURE(Compressed, "a store has format 3 only while it has blocks") {
+  SUBCASE("random bytes are examined once, and not rewritten") {
+    for (int i = 0; i < 200; ++i) publish(noise(200));
+    compress();
+    CHECK(size_of_file(vfs, SegmentFiles::data_name(1)) > 0);
+    tidy_all();
+    CHECK(store->take_moved() == 0);
+  }
+  SUBCASE("a stream without compression") {
+    make({}, "plain");
+    for (int i = 0; i < 200; ++i) publish(event());
+    REQUIRE(store->remove(id, {1, 150}, false).ok());
+    compress();
+  }
+  SUBCASE("the compressed stream is deleted") {
+    fill();
+    REQUIRE(store->delete_stream(id).ok());
+    restart();
+  }
+  CHECK(checkpoint_version() == kFormatVersion);
+}
+
+TEST_CASE_FIXTURE(Compressed, "erased and compacted payloads leave their blocks") {
+  fill();
+  for (const uint64_t seq : {1U, 2U, 64U, 100U, 200U}) {
+    const std::string secret = secret_of(seq);
+    REQUIRE(vfs.bytes(segment_name()).find(secret) != std::string::npos);
+    erase(seq);
+    CHECK_FALSE(has_text(vfs, secret));
+  }
+  check_all();
+  const std::string secret = secret_of(50);
+  REQUIRE(store->remove(id, {50, 50}, false).ok());
+  sent.erase(50);
+  REQUIRE(store->update_stream(id, {}).ok());  // the copy stays compressed
+  REQUIRE(store->compact().ok());
+  CHECK_FALSE(has_text(vfs, secret));
+  check_all();
+}
+
+TEST_CASE_FIXTURE(Compressed, "a block that grows by an erasure stays readable and erasable") {
+  fill_with_a_block_that_grows();
+  const size_t size = vfs.bytes(segment_name()).size();
+  erase(3);
+  REQUIRE(vfs.bytes(segment_name()).size() > size);
+  check_all();
+  for (uint64_t seq = 44; seq >= 5; --seq) {
+    const std::string secret = secret_of(seq);
+    erase(seq);
+    CHECK_FALSE(has_text(vfs, secret));
+  }
+  CHECK(vfs.bytes(segment_name()).size() == size);
+  check_all();
+}
+
+TEST_CASE_FIXTURE(Compressed, "no moment of an erasure endangers the block's other messages") {
+  fill_with_a_block_that_grows();
+  for (const uint64_t seq : {3U, 20U, 80U}) {
+    const std::string secret = secret_of(seq);
+    vfs.before_change = [&] {
+      for (int fate = 0; fate < 3; ++fate) {
+        SimVfs disk(vfs, random());
+        disk.power_cut();
+        NoListener ignored;
+        const auto next = FileStore::open(disk, clock, ignored, options).value();
+        CHECK(unreadable(*next) == 0);
+        if (seq != 3) CHECK(has_text(disk, secret) == next->read(id, seq).is_found());
+      }
+    };
+    erase(seq);
+    vfs.before_change = {};
+  }
+}
+
+TEST_CASE_FIXTURE(Compressed, "readers find a block while an erasure has overwritten half of it") {
+  fill();
+  const std::string name = segment_name(), before = vfs.bytes(name);
+  int torn = 0;
+  vfs.before_change = [&] {
+    std::string& bytes = vfs.bytes(name);
+    if (bytes.size() == before.size() || bytes.starts_with(before)) return;
+    const std::string whole = bytes;
+    for (const size_t end : {110U, 1000U}) {  // in its header, and in its payload
+      bytes.replace(0, end, before, 0, end);
+      CHECK(unreadable(*store) == 0);
+      ++torn;
+    }
+    bytes = whole;
+  };
+  erase(2);
+  vfs.before_change = {};
+  CHECK(torn > 0);
+}
+
+TEST_CASE("an erasure in a block is completed after any call has failed") {
+  using Fault = SimVfs::Fault;
+  for (const Fault fault : {Fault::io, Fault::full, Fault::lost_sync}) {
+    bool has_struck = true;
+    for (uint64_t call = 1; has_struck; ++call) {
+      INFO("fault ", static_cast<int>(fault), " at call ", call);
+      Compressed f;
+      f.fill(80);
+      f.erase(70);  // wipes the released files
+      const std::string secret = f.secret_of(5);
+      REQUIRE(f.store->remove(f.id, {5, 5}, true).ok());
+      f.sent.erase(5);
+      const uint64_t strike = f.vfs.calls() + call;
+      f.vfs.strike(strike, fault);
+      f.settle();
+      has_struck = f.vfs.calls() >= strike;
+      f.vfs.strike(0, Fault::none);
+      f.store->check_place();
+      CHECK_FALSE(f.store->erase_fault().has_value());
+      if (f.listener.errors.empty()) f.restart();  // so that recovery does not repeat the erasure
+      f.cut_power();
+      CHECK(f.unreadable(*f.store) == 0);
+      if (f.listener.errors.empty()) CHECK_FALSE(Compressed::has_text(f.vfs, secret));
+    }
+  }
+}
+
+TEST_CASE_FIXTURE(Compressed, "erasures in several blocks share their fsyncs") {
+  fill();
+  erase(1);  // wipes the released files
+  const uint64_t before = vfs.syncs();
+  for (const uint64_t seq : {10U, 80U, 11U, 150U}) {
+    REQUIRE(store->remove(id, {seq, seq}, true).ok());
+    sent.erase(seq);
+  }
+  settle();
+  CHECK(vfs.syncs() == before + 4);
+  cut_power();
+  check_all();
+}
+
+TEST_CASE_FIXTURE(Compressed, "an erasure in a block works on a full disk") {
+  vfs.capacity = 8U << 20;
+  fill();
+  const std::string secret = secret_of(5);
+  vfs.capacity -= vfs.free_bytes().value();
+  erase(5);
+  CHECK_FALSE(store->erase_fault().has_value());
+  CHECK_FALSE(has_text(vfs, secret));
+  CHECK(unreadable(*store) == 0);
+}
+
+TEST_CASE_FIXTURE(Compressed, "an erasure overwrites a damaged block") {
+  fill();
+  const std::string secret = secret_of(5);
+  vfs.bytes(segment_name())[1000] ^= 1;
+  erase(5);
+  CHECK_FALSE(has_text(vfs, secret));
+  CHECK(unreadable(*store) == kBlockMessages - 1);
+}
+
+TEST_CASE_FIXTURE(Compressed, "a damaged sector loses at most 384 messages, and reports them") {
+  for (int i = 0; i < 1200; ++i) publish(std::string(20, 'x'));
+  compress();
+  store.reset();
+  vfs.bytes(segment_name()).replace(kPage, kPage, kPage, '\xff');
+  SUBCASE("found by reads") {}
+  SUBCASE("found by a rebuilt index") { REQUIRE(vfs.remove(index_name()).ok()); }
+  SUBCASE("found by a repair") { CHECK(check(vfs, true).value().sound()); }
+  open();
+  const size_t missing = unreadable(*store);
+  tidy_all();
+  CHECK(missing <= 384);
+  const auto lost = store->lost(id).value();
+  REQUIRE(lost.size() == 1);
+  CHECK(lost[0].last - lost[0].first + 1 == missing);
+  CHECK(messages() == sent.size() - missing);
+}
+
+TEST_CASE_FIXTURE(Compressed, "a repair restores the messages of a segment with blocks") {
+  fill();
+  const std::string name = segment_name();
+  REQUIRE(store->close().ok());
+  REQUIRE(vfs.rename(name, "away").ok());
+  open();
+  REQUIRE(messages() == 0);
+  REQUIRE(store->close().ok());
+  store.reset();
+  REQUIRE(vfs.rename("away", name).ok());
+  CHECK(check(vfs, true).value().sound());
+  CHECK(checkpoint_version() == kBlockFormatVersion);
+  listener.lost_.clear();
+  open();
+  check_all();
+}
+
+TEST_CASE_FIXTURE(
+    Compressed, "a fast writer fits more than the disk's size, because it waits for compression") {
+  options.segment_bytes = 1U << 20;
+  vfs.capacity = 3U << 20;
+  restart();
+  while (store->state(id).value().bytes < vfs.capacity * 3 / 2) {
+    for (int i = 0; i < 100; ++i) REQUIRE(append("s", event()).ok());
+    settle();
+    for (int steps = 0; store->is_behind(); ++steps) {
+      REQUIRE(steps < 1000);
+      store->tidy();
+      settle();
+    }
+  }
+  CHECK(listener.errors.empty());
+}
+
+}  // namespace
+}  // namespace pipit::js::store::compression_test
