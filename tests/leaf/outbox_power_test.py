@@ -110,6 +110,22 @@ def test_power_cuts_in_front_of_any_write_or_sync():
         equal(state(near)["repeated"], 0)
 
 
+def test_messages_in_flight_survive():
+    """On loopback, a sent message arrives despite a power failure. A frozen link loses it."""
+    sensor = Sensor(random.Random(SEED))
+    with edge_on_simulated_disk() as (near, _, there, line), NatsClient(near.port()) as here:
+        sensor.publish(here, 20)
+        await_stream(here, "OUTBOX", messages=0)
+        line.freeze()
+        for _ in range(20):  # each commit would also make a premature deletion durable
+            sensor.publish(here, 1)
+        near.cut()
+        line.cut()
+        line.heal()
+        wait_empty(start(near))
+        equal(numbers(there, "telemetry"), sensor.acknowledged)
+
+
 def test_a_disk_that_ignores_syncs_is_noticed():
     """The simulated disk keeps all that was not synced at some cuts, so this takes several."""
     sensor = Sensor(random.Random(SEED))

@@ -222,8 +222,8 @@ class ServerProcess:
                 if PORTS_FILES in os.environ and is_pipit:
                     command += ["--ports_file_dir", str(self.folder)]
             self._command, self._popen = command, popen
-            self._is_under_test = not any(word == genuine_server() or Path(word).name in OTHER_SERVERS
-                                          for word in (self.binary, *command[1:]))
+            self._is_under_test = Path(binary).name.startswith("pipit") or not any(
+                word == genuine_server() or Path(word).name in OTHER_SERVERS for word in (self.binary, *command[1:]))
             self._launch()
         except BaseException:
             shutil.rmtree(self.folder)
@@ -249,8 +249,8 @@ class ServerProcess:
     def __enter__(self):
         return self
 
-    def __exit__(self, *_):
-        failure = sys.exc_info()[1]
+    def __exit__(self, *raised):
+        failure = (raised or sys.exc_info())[0]
         try:
             if self._is_under_test and not failure:
                 if self.process.poll() is None:
