@@ -1,4 +1,4 @@
-// The subjects on which a server takes requests, and the rule that keeps other messages away from them.
+// Identifies the subjects of a server's APIs, and keeps messages that are not requests away from them.
 //
 // A client chooses where a server sends replies, deliveries, heartbeats, republished and scheduled messages, and the chunks of
 // a backup. These messages carry Message::for_client, because the client's permissions were never checked for them. Mappings
@@ -12,7 +12,7 @@
 
 namespace pipit::proto {
 
-// Requests of JetStream's API in any domain, acknowledgements, and answers to flow control and to a backup's chunks.
+// True for JetStream API requests in any domain, acknowledgements, and replies to flow control or backup chunks.
 bool is_jetstream_api_subject(std::string_view subject);
 // JetStream's API subjects, and the requests that the system account answers.
 bool is_api_subject(std::string_view subject);
@@ -24,7 +24,7 @@ inline bool is_barred_from_api(const Message& message) {
   return message.for_client && subject.starts_with('$') && is_api_subject(subject);
 }
 
-// Begins the last token of a reply subject "_R_.ROOT.TOKEN" that an import has put in place of one of JetStream's.
+// An import that replaces a JetStream reply subject with "_R_.ROOT.TOKEN" starts TOKEN with this mark.
 inline constexpr char kJetStreamReplyMark = '$';
 bool has_jetstream_reply_mark(std::string_view subject);
 // True for a reply subject that JetStream has made: of a delivery, a flow control request or a chunk.

@@ -19,11 +19,11 @@ class DocumentWriter {
   virtual DocumentWriter& value(int64_t n) = 0;
   virtual DocumentWriter& value(uint64_t n) = 0;
   virtual DocumentWriter& value(double d) = 0;
-  // A value that is JSON already. Other formats take it as text.
+  // Writes a value that is already JSON. Other formats treat it as text.
   virtual DocumentWriter& raw(std::string_view json) { return value(json); }
   DocumentWriter& value(const char* text) { return value(std::string_view(text)); }
   DocumentWriter& value(int n) { return value(int64_t{n}); }
-  // Also size_t, which on macOS is neither uint32_t nor uint64_t.
+  // This overload covers size_t, which on macOS is neither uint32_t nor uint64_t.
   template <std::unsigned_integral T>
   DocumentWriter& value(T n) {
     return value(uint64_t{n});

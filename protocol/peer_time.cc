@@ -37,7 +37,7 @@ int64_t PeerTime::deadline_ns(PeerWait wait) const {
     if (pause.begin_ns >= due_ns) return;
     total_ns += pause.end_ns - pause.begin_ns;
     limit_ns = std::max(limit_ns, pause.end_ns - pause.begin_ns);
-    // However little time the peer had left, other reactors must be able to pass on what they have received.
+    // Even a nearly expired wait gets some time, so that other reactors can forward what they have received.
     earliest_ns = std::max(earliest_ns, pause.end_ns + std::min(wait.span_ns, kShortestPauseNs));
   });
   return std::max(due_ns + std::min(total_ns, limit_ns), earliest_ns);

@@ -67,8 +67,8 @@ class PeerTime {
 
   int64_t seen_ns_ = 0, sleep_ns_ = kNever;
   int64_t polled_ns_ = kNever;
-  size_t count_ = 0;                          // of all pauses so far
-  std::array<Interval, kRemembered> pauses_;  // a ring
+  size_t count_ = 0;                          // the number of pauses so far
+  std::array<Interval, kRemembered> pauses_;  // a ring buffer
 };
 
 }  // namespace pipit

@@ -17,7 +17,7 @@
 
 namespace pipit::proto {
 
-// The second one is stored with a schedule, and so must not be taken for the permit of a delivery.
+// A schedule stores its permit in a separate header, so that it is not mistaken for a delivery's permit.
 inline constexpr std::string_view kPermitHeader = "Pipit-Permit",
                                   kSchedulePermitHeader = "Pipit-Schedule-Permit";
 
@@ -41,9 +41,9 @@ struct Permit {
   Rate rate;                     // at the time of the request
   std::string_view user;         // account and identity; the only field that may contain spaces
 
-  // Nothing: `text` is malformed. The result has views into it.
+  // Returns nullopt if `text` is malformed. The result has views into `text`.
   static std::optional<Permit> parse(std::string_view text);
-  // The same for the header `name` of a block.
+  // Like parse(), for the header `name` in a header block.
   static std::optional<Permit> of(std::string_view headers, std::string_view name = kPermitHeader);
   std::string text() const;
   bool has_right() const { return !subject.empty(); }

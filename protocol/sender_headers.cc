@@ -20,7 +20,7 @@ bool equals_in_any_case(std::string_view text, std::string_view other) {
   return std::ranges::equal(text, other, {}, lower, lower);
 }
 
-// Some libraries also trim the spaces of Unicode.
+// Trims all invisible and non-ASCII bytes, because some client libraries trim Unicode spaces.
 std::string bare_name(std::string_view name) {
   const auto is_visible = [](char c) { return c > ' ' && c < '\x7f'; };
   while (!name.empty() && !is_visible(name.front())) name.remove_prefix(1);

@@ -16,7 +16,7 @@ namespace pipit::proto {
 inline constexpr std::string_view kSenderHeader = "Pipit-User",
                                   kRequesterHeader = "Pipit-Requester";
 
-// Their value is a subject to which the server, or a client library that receives the message, sends.
+// Headers whose value is a subject to which the server, or a receiving client library, publishes.
 inline constexpr std::string_view kDestinationHeaders[] = {
     "Nats-Trace-Dest", "Nats-Schedule-Target", "Nmqtt-Response", "Nats-Consumer-Stalled"};
 
@@ -46,7 +46,7 @@ class LenientHeaders {
 // The name or value of a user property in the header Nmqtt-User. A '%' without two hexadecimal digits stays.
 std::string percent_decoded(std::string_view text);
 
-// False only if no line of `block` is one of the two headers. Much faster than LenientHeaders.
+// Returns false only if `block` has neither sender header. It is much faster than LenientHeaders.
 bool may_name_sender(std::string_view block);
 
 // Limits for the size of a message do not count Pipit-User and Pipit-Permit, up to this many bytes together.
@@ -66,11 +66,11 @@ struct BoundedUser {
   int64_t max_consumers = 0;  // negative: no limit
   std::string_view reply;     // the list's patterns, each preceded by a space
 
-  // Nothing: `headers` name no such user. The result has views into them.
+  // Returns nullopt if `headers` name no such user. The result has views into `headers`.
   static std::optional<BoundedUser> of(std::string_view headers);
   static std::string header_value_of(std::string_view identity, int64_t max_consumers,
                                      const std::vector<std::string>& reply);
-  // Whether the list covers all that `subject` matches.
+  // True if the `reply` list covers every subject that `subject` matches.
   bool may_send_to(std::string_view subject) const;
 };
 

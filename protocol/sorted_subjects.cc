@@ -5,7 +5,7 @@
 namespace pipit::proto {
 namespace {
 
-// The lowest text above all that begin with `branch`, which ends in a dot. Empty for the root.
+// Returns the lowest string after all that start with `branch`, which ends in a dot. Empty for the root.
 std::string end_of_branch(std::string_view branch) {
   std::string end(branch);
   if (!end.empty()) ++end.back();

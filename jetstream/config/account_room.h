@@ -8,7 +8,7 @@ namespace pipit::js {
 
 struct AccountRoom {
   std::atomic<uint64_t> held{0};   // bytes, counted by the store
-  std::atomic<int64_t> limit{-1};  // -1: none
+  std::atomic<int64_t> limit{-1};  // in bytes; -1: no limit
 
   bool takes(uint64_t more) const {
     const int64_t most = limit.load(std::memory_order_relaxed);

@@ -39,7 +39,7 @@ struct ConsumerRules {
   int64_t max_deliver = 0;
   std::vector<int64_t> backoff_ns;
   ReplayPolicy replay_policy = ReplayPolicy::instant;
-  uint64_t rate_limit_bps = 0;  // bits a second
+  uint64_t rate_limit_bps = 0;  // bits per second
   std::string sample_freq;
   int64_t max_waiting = 0;
   int64_t max_ack_pending = 0;

@@ -197,7 +197,7 @@ Fault check_filters(const ConsumerConfig& config) {
   const auto& filters = config.filter_subjects;
   if (std::find(filters.begin(), filters.end(), "") != filters.end())
     return api_error(JsErr::consumer_empty_filter);
-  // Only a pattern can contain another filter, so those without wildcards are looked up.
+  // Only a wildcard filter can contain another filter, so literal filters are checked by a lookup.
   std::unordered_map<std::string_view, size_t> literals;
   std::vector<size_t> patterns;
   for (size_t i = 0; i < filters.size(); ++i)

@@ -19,7 +19,7 @@ namespace pipit::js {
 
 struct ConsumerContext {
   const StreamConfig& stream;
-  AccountLimits account;  // of the account that the stream belongs to
+  AccountLimits account;  // the limits of the stream's account
   ConsumerServerLimits server;
   bool pedantic = false;
 };

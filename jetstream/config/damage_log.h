@@ -17,7 +17,7 @@ class DamageLog {
   static constexpr size_t kEntriesMost = 32;  // further entries replace the oldest
 
   enum class Kind : uint8_t {
-    messages,    // of a client's stream
+    messages,    // a client's stream has lost messages
     notes,       // of an internal stream; `detail` is its kind, and the stream is its owner
     consumer,    // a consumer of the stream could not be read
     nameless,    // messages whose stream has no definition
@@ -26,7 +26,7 @@ class DamageLog {
   };
   struct Entry {
     Kind kind = Kind::messages;
-    uint32_t id = 0;  // of the stream in the store; 0: the entry is about no single stream
+    uint32_t id = 0;  // the stream's id in the store; 0: no single stream
     std::string account = {}, stream = {};
     uint64_t messages = 0;
     std::string detail = {};
@@ -35,8 +35,8 @@ class DamageLog {
 
   // Replaces an earlier entry with the same kind and id, and adds up their message counts.
   void add(Entry entry);
-  // Returns each entry for `span_ns` from the first call that sees it. `now_ns` is of a monotonic clock. Kind::nameless lasts
-  // until a repair.
+  // Returns each entry for `span_ns` after the first call that sees it. `now_ns` is monotonic time.
+  // Entries of Kind::nameless last until a repair.
   std::vector<Entry> recent(int64_t now_ns, int64_t span_ns);
 
  private:

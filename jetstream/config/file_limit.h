@@ -8,7 +8,7 @@ namespace pipit::js {
 // The disk's usage before the store is opened, in bytes.
 struct DiskSpace {
   uint64_t free = 0;
-  uint64_t taken = 0;  // by the store's own files
+  uint64_t taken = 0;  // used by the store's own files
 };
 
 // Returns three quarters of the free space plus the store's own files, so a restart keeps the

@@ -39,8 +39,8 @@ std::string unique_name(StreamId owner, std::string_view kind) {
 
 }  // namespace
 
-// Stores of the first release declare nothing: an internal stream has no configuration there, and is
-// called "sources", or "OWNER schedules" with the name of its owner.
+// Stores of the first release have no declarations. Their internal streams have no configuration,
+// and are named "sources" or "OWNER schedules".
 void InternalStreams::load() {
   if (std::exchange(loaded_, true)) return;
   constexpr std::string_view kSchedules = " schedules";

@@ -28,7 +28,7 @@ class InternalStreams {
   // `store` outlives this.
   explicit InternalStreams(store::Store& store) : store_(store) {}
 
-  // The internal stream of `owner` that holds `kind`, a word; 0: there is none.
+  // Returns the id of the internal stream of this `kind` for `owner`, or 0 if there is none.
   store::StreamId find(store::StreamId owner, std::string_view kind);
   // Like find(), but creates a missing stream with `settings`, whose `config` it fills in. `id` is
   // usable immediately. Returns the ticket of the creation, or 0 if the stream existed.

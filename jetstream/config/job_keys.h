@@ -37,7 +37,7 @@ bool is_servers_own(const StreamConfig& config);
 std::optional<ApiError> check_job_keys(const StreamConfig& config);
 std::optional<ApiError> check_job_keys(const ConsumerRules& config);
 
-// For the log: a key that begins with "pipit." and has no effect, and why. Empty: there is none.
+// Describes an ignored "pipit." key and the reason, for the log. Empty if there is none.
 std::string find_ignored_key(const ConsumerRules& config);
 std::string find_ignored_key(const StreamConfig& config);
 

@@ -19,7 +19,7 @@ class StoredStreams {
   using List =
       std::vector<std::pair<store::StreamId, std::string>>;  // with their names in the store
 
-  // Both outlive this.
+  // Both arguments must outlive this object.
   StoredStreams(store::Store& store, InternalStreams& internal)
       : store_(store), internal_(internal) {}
 

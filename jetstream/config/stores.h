@@ -20,7 +20,7 @@ struct Stores {
   store::MemoryStore& memory;
   InternalStreams file_internal, memory_internal;
   StoredStreams file_streams{file, file_internal};
-  ReservedBytes reserved;  // by the streams of all accounts
+  ReservedBytes reserved;  // bytes reserved by all accounts' streams
 };
 
 // The parts of a stream's name in a store. The account is empty if it is not a client's stream.

@@ -23,7 +23,7 @@ constexpr uint64_t kForgottenMost = 16 * 1024;
 constexpr size_t kNoteBytes = 64;  // the overhead of a stored note
 // Larger than a pull request with its message, so that these need no atomic operation.
 constexpr uint32_t kMemoryStep = 384;
-// Without a limit only monitoring reads the figures, so they may be off by this much.
+// Without a limit, only monitoring reads the memory counts, so they may be off by this much.
 constexpr uint32_t kMemoryStepWithoutLimit = MemoryCharge::kUsualStep;
 constexpr int64_t kCheckReadAheadNs = 1'000'000'000;
 constexpr int64_t kReadIndexAgainNs = 250'000'000;
@@ -84,7 +84,7 @@ void Consumer::update(ConsumerRef setup) {
   setup_ = std::move(setup);
   rules_ = &setup_->rules();
   has_permit_ = !setup_->permit().empty();
-  // Messages that the new filters take were skipped when the feed read ahead with the old ones.
+  // With the old filters, the feed may have skipped messages that the new filters match.
   if (filters) {
     feed_.refilter(place().stream + 1);
     proven_from_ = feed_.next_seq();
@@ -357,7 +357,7 @@ Consumer::Then Consumer::run() {
   const bool rests = stop == Stop::nobody || (feed_.ahead_bytes() != 0 &&
                                               lacks_room_to_read_ahead(*world_.settings().memory));
   if (rests && !searching_) feed_.rest();
-  // Its read-ahead counts as free, so a stalled consumer has to notice when memory becomes short.
+  // The memory budget treats read-ahead as reclaimable, so a stalled consumer must check for shortage.
   if (memory_.owner() != nullptr && feed_.ahead_bytes() != 0) plan(now + kCheckReadAheadNs);
   if (pin()) plan(Instant(world_.peer_time().deadline_ns(pin()->wait)));
   if (!config().is_push()) {
@@ -456,7 +456,7 @@ Result<store::Ticket> Consumer::write_notes(Save what, bool is_awaited) {
     return store::Ticket{0};
   }
   const bool is_synced = jobs_ && jobs_->wants_sync();
-  // Earlier releases drop a consumer with the records of Jobs, so an idle one is written without them.
+  // Earlier releases drop a consumer that has Jobs records, so an idle consumer is stored without them.
   const bool changes_version =
       notes_.has_jobs ? jobs_->is_empty() && state_.pending().empty() : !job_changes.empty();
   const bool is_whole =

@@ -9,8 +9,8 @@
 // the consumer stops waiting for it, and publishes an advisory. For other removed messages, it only
 // forgets the delivery count.
 //
-// If a stream stores the advisory MAX_DELIVERIES, a message is given up only when that stream has committed or refused the
-// advisory. Until then it is parked, so a restart may repeat the advisory, but cannot lose it.
+// If a stream stores the MAX_DELIVERIES advisory, the message stays pending ("parked") until that stream
+// has committed or rejected the advisory. So a restart may repeat the advisory, but cannot lose it.
 //
 // All timeouts use the monotonic clock. They are stored as dates, so the consumer saves its whole
 // state again after a clock step.
@@ -84,7 +84,7 @@ class Consumer final : private PullQueue::Wire {
     virtual bool is_heard(std::string_view subject) = 0;
     // True if the deliver subject has a subscriber, in the deliver group if one is set.
     virtual bool is_bound(const ConsumerRules& push) { return is_heard(push.deliver_subject); }
-    // As in Host.
+    // These functions forward to Host, which documents them.
     virtual const PeerTime& peer_time() const { return PeerTime::without_pauses(); }
     virtual bool has_receiver(std::string_view inbox) { return is_heard(inbox); }
     virtual uint64_t pause_of(std::string_view) { return 0; }
@@ -115,7 +115,7 @@ class Consumer final : private PullQueue::Wire {
 
    private:
     friend class Consumer;
-    std::string ack_subject_;  // of the message that one of its consumers is sending
+    std::string ack_subject_;  // a buffer for the current delivery's ack subject
   };
 
   Consumer(World& world, ConsumerRef setup, DeliveryState state, MessageFeed feed);
@@ -161,12 +161,12 @@ class Consumer final : private PullQueue::Wire {
   enum class Save : uint8_t {
     changes,
     all,      // the store may have lost what was written before
-    awaited,  // all, and the caller waits until it is on the disk
+    awaited,  // like `all`, and the caller waits for the fsync
   };
   Result<store::Ticket> save(Save what);
   // `search` is the value of searches() when the search began.
   void found(FoundMessages found, uint64_t search);
-  // See World::await_advisories(). Without `is_safe` the disk has failed meanwhile.
+  // Completes World::await_advisories(). `is_safe` is false if a write has failed meanwhile.
   void advised(const std::vector<uint64_t>& seqs, bool is_safe);
   uint64_t searches() const { return searches_; }
   // Stops waiting for unacknowledged messages that were removed, which makes room for new
@@ -204,10 +204,10 @@ class Consumer final : private PullQueue::Wire {
     notes_.whole = whole;
     if (proven_from != 0 && proven_from < proven_from_) proven_from_ = proven_from;
   }
-  // Its next note has the whole state, and so replaces the dates of earlier notes.
+  // Makes the next save write the whole state, which replaces the dates that were stored before.
   void start_notes_anew() { noted_bytes_ = SIZE_MAX / 2; }
   void restore_jobs(std::string_view records, int64_t ahead_ns);
-  // True: the caller has to wake it.
+  // Sets the dead-letter streams. Returns true if the caller must wake the consumer.
   bool set_receivers(DeadLetterStreams streams);
   void letters_sent(const LetterOrder& order);
   // Call it after the consumer's deletion. Its pending dead letters are still stored, unless the
@@ -219,9 +219,9 @@ class Consumer final : private PullQueue::Wire {
 
   // [Consumers] True while the consumer is scheduled to run.
   bool& is_awake() { return awake_; }
-  // True if it remembers single messages, so it has to be informed when they are deleted from the stream.
+  // True if the consumer tracks individual messages, and so must learn of their removal.
   bool remembers_messages() const;
-  // [Consumers] Its place in the list of those that wait for a match, counted from 1; 0: it is not in the list.
+  // [Consumers] The 1-based position among the consumers that wait for a match; 0: not waiting.
   uint32_t& selective_at() { return selective_at_; }
 
  private:
@@ -246,7 +246,7 @@ class Consumer final : private PullQueue::Wire {
     std::optional<PushWindow> window;  // of push consumers with flow control
     std::optional<Pace> pace;
     std::optional<Pin> pin;
-    Instant given_up_at;   // of the latest message
+    Instant given_up_at;   // when a message last reached max_deliver
     Instant beats_at;      // the next heartbeat of a push consumer
     Instant repeats_at;    // redeliveries and history are rate-limited until then
     int64_t reset_ns = 0;  // the date of the last reset()
@@ -354,14 +354,14 @@ class Consumer final : private PullQueue::Wire {
   bool was_paused_ = false;
   bool lacks_memory_ = false;  // the shortage has been logged
   bool has_skipped_ = false;   // a backed-up client was skipped
-  int64_t due_ns_ = 0;         // of the TimerQueue
+  int64_t due_ns_ = 0;         // the TimerQueue's sort key
   Instant next_at_;
   Instant turn_at_;     // one clock reading for a batch of deliveries
   Instant recount_at_;  // the earliest time for the next recount
   Instant expire_at_;   // when to call state_.expire()
   Instant delivered_at_, acked_at_;
   uint64_t looked_through_ = 0;  // nothing is left to deliver up to this sequence
-  // From this sequence on it has skipped no message that its present filters take: see interest.h.
+  // From this sequence on, the consumer has skipped no match of its current filters (interest.h).
   uint64_t proven_from_;
   uint64_t searches_ = 0;  // incremented to discard the running search
   // The bytes of changes since the whole state was saved. The initial value makes the first save

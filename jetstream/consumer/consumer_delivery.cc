@@ -89,7 +89,7 @@ Consumer::Stop Consumer::deliver() {
     if (again)
       if (const auto exceeded = state_.give_up(config(), *again)) {
         note_exceeded(*exceeded);
-        tell();  // before the next message
+        tell();  // the advisory precedes the next message
         continue;
       }
     if (again && waits_for_rate()) return Stop::stalled;
@@ -106,7 +106,7 @@ Consumer::Stop Consumer::deliver() {
     if (!is_new && !held) continue;
     const store::MessageView* const message = is_new ? feed_.front().get() : held.get();
     if (is_new && feed_.is_last_of_subject() && !filter().takes(message->subject)) {
-      feed_.pop();  // it was chosen with earlier filters
+      feed_.pop();  // earlier filters selected this message
       if (old > 0) --old;
       continue;
     }
@@ -185,7 +185,7 @@ size_t Consumer::unanswered() const {
   return jobs_ ? pending - std::min(pending, jobs_->parked()) : pending;
 }
 
-// Too many messages are not acknowledged: no new one may be delivered.
+// True if too many messages are unacknowledged to deliver a new one.
 bool Consumer::is_full() const {
   const int64_t most = config().max_ack_pending;
   const size_t pending = unanswered();
@@ -410,7 +410,7 @@ bool Consumer::waits_for_rate() {
   return true;
 }
 
-// Call it before the state notes the delivery. Returns the nanoseconds that the next repeat has to wait.
+// Call it before the state records the delivery. Returns the next repeat's delay in nanoseconds.
 int64_t Consumer::charge(const proto::Permit& permit, uint64_t seq, size_t bytes, bool again) {
   const Settings& settings = world_.settings();
   if (again) return settings.charge_repeat(permit, bytes);

@@ -46,7 +46,7 @@ void Consumer::set_keys() {
   if ((tokens || jobs_) && make_jobs().set_keys(tokens)) forget_search();
 }
 
-// Held jobs are found by the filters and the key, so neither may change under them.
+// Held jobs are found by the filters and the key, so neither may change while jobs are held.
 std::string Consumer::check_update(const ConsumerSetup& setup) const {
   if (!jobs_ || jobs_->keys() == nullptr || (unanswered() == 0 && jobs_->undelivered() == 0))
     return {};

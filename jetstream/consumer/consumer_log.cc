@@ -15,7 +15,7 @@ namespace {
 constexpr char kWhole = 'S', kChanges = 'N', kForgotten = 'X';
 // Changes without a number, as stores of 4d561ea have them: each follows the one before it.
 constexpr char kUnnumbered = 'D';
-// These begin a state and changes that have the records of Jobs before those of the DeliveryState.
+// These bytes mark a state or a change in which Jobs records precede the DeliveryState's data.
 constexpr char kJobsVersion = 5, kJobsChanges = 'j';
 // Notes about all consumers. No consumer can have these names, so earlier releases ignore the notes.
 constexpr std::string_view kSummarySubject = ".summary", kCleanedSubject = ".cleaned";
@@ -41,7 +41,7 @@ class NoteReader {
 
  private:
   const store::MessageView* read_one(ConsumerLog::Damage& damage) {
-    // The store drops a damaged record when it reads it, and makes a damaged index again.
+    // A retry can succeed: the store drops a damaged record, and rebuilds a damaged index.
     constexpr int kDamageMost = 1000;
     for (int faults = 0;;) {
       auto message = store_.next(id_, {}, seq_);
@@ -201,7 +201,7 @@ void ConsumerLog::end_summary(uint64_t first, uint64_t states) {
   message.subject = kSummarySubject;
   message.payload = text;
   message.synced = true;  // an account may get JetStream back without a restart
-  // The store refuses it if a failed write has taken states back, or if another note lies between them.
+  // The append fails if a failed write has undone states, or if another note lies between them.
   (void)store_.append_at(id_, first + states - 1, first + states, message);
 }
 

@@ -33,7 +33,7 @@ class ConsumerLog {
   // Lets keep() write to a full disk; see NewMessage::uses_reserve.
   void use_reserve() { uses_reserve_ = true; }
 
-  // Where the notes of one consumer are.
+  // The position of one consumer's notes in the internal stream.
   struct Chain {
     uint64_t whole = 0;    // the sequence of the latest whole state; 0: none
     uint64_t changes = 0;  // the number of notes after it

@@ -191,7 +191,7 @@ void Consumer::take_ack(const AckPlace& place, const AckWord& word, Instant now)
           noted_bytes_ = SIZE_MAX / 2;  // save() writes the whole state
       } else if (this->nak(seq, nak.delay_ns, now)) {
         note_event(ConsumerEvent::Kind::naked, {});
-        // The letter does not wait for the next pull request.
+        // Create the dead letter now, instead of at the next pull request.
         if (jobs_ && jobs_->has_receiver())
           if (const auto exceeded = state_.give_up(config(), seq)) note_exceeded(*exceeded);
       }

@@ -15,26 +15,26 @@ struct GivenUp {
   static constexpr size_t kListed = 5;
 
   uint64_t count = 0;
-  int64_t last_ns = 0;           // Unix time of the latest one; 0: none since the start
-  std::vector<uint64_t> seqs{};  // of the first ones, at most kListed
+  int64_t last_ns = 0;           // when the latest failed (Unix time); 0: none since startup
+  std::vector<uint64_t> seqs{};  // the first sequences, at most kListed
 };
 
 // Statistics of a consumer that uses a metadata key of config/job_keys.h.
 struct JobFigures {
   std::string receiver{};  // the stream that gets its dead letters; empty: none
   std::string refusal{};   // why that stream rejects them now; empty: it accepts them
-  uint64_t dying = 0;      // jobs whose letters are not stored yet
-  uint64_t replaying = 0;  // letters that were replayed and are not done yet
-  // The letters since the start, and the Unix time of the latest one.
+  uint64_t dying = 0;      // failed jobs whose dead letters are not stored yet
+  uint64_t replaying = 0;  // replayed dead letters that are unfinished
+  // The numbers of dead letters since startup, and the Unix time of the latest one.
   uint64_t max_deliver_letters = 0, terminated_letters = 0;
   int64_t letter_ns = 0;
   uint64_t held = 0;         // jobs that wait for an earlier one of their key
-  uint64_t first_held = 0;   // none of them lies below this sequence; 0: there is none
+  uint64_t first_held = 0;   // a lower bound of the held jobs' sequences; 0: none
   uint64_t active_keys = 0;  // keys with pending or held jobs
-  uint64_t first_dying = 0;  // the lowest sequence of a dying job in the stream; 0: there is none
+  uint64_t first_dying = 0;  // the lowest stream sequence among the `dying` jobs; 0: none
   // The dead-letter stream is gone. Given-up and terminated jobs wait for another one.
   bool lacks_receiver = false;
-  // The pending job that has held others for the longest time.
+  // The pending job that has blocked later jobs of its key for the longest time.
   struct Blocker {
     std::string key{};
     uint64_t seq = 0, held = 0;  // `seq` 0: there is none
@@ -55,10 +55,10 @@ struct ConsumerStats {
   uint64_t redelivered = 0;  // of these, delivered more than once
   uint64_t requests = 0;     // pull requests that wait
   int64_t delivered_ns = 0;  // Unix time of the latest delivery; 0: none since the start
-  int64_t acked_ns = 0;      // and of the latest acknowledgement
+  int64_t acked_ns = 0;      // Unix time of the latest acknowledgement
   bool paused = false;
   GivenUp given_up{};
-  std::shared_ptr<const JobFigures> jobs{};  // null: no key applies
+  std::shared_ptr<const JobFigures> jobs{};  // null without job queue features
   // The subjects at which its clients receive messages. Several may belong to one client.
   std::vector<std::string> readers{};
 };

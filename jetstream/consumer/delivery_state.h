@@ -78,8 +78,8 @@ class DeliveryState {
   // `policy` cannot change. Delivers from `first_seq` on.
   DeliveryState(AckPolicy policy, uint64_t first_seq);
 
-  // From now on `clock`, which outlives this, converts its times. Until then a state only holds dates, and must not be
-  // given the time. `ahead_ns`: by how much the clock that made these dates was ahead.
+  // Sets the clock that converts times; it must outlive this. Before the call, the state holds only dates,
+  // and must not be given an Instant. `ahead_ns`: how far ahead the clock was that produced those dates.
   void use_clock(const ClockOffset& clock, int64_t ahead_ns = 0);
 
   const SequencePair& delivered() const { return delivered_; }
@@ -127,7 +127,7 @@ class DeliveryState {
   void deliver_replay(uint64_t seq, Instant now);
   void mark_replay(uint64_t seq);
 
-  // The next message to be delivered again; nothing: none is due.
+  // Returns the next message to redeliver, or nullopt if none is due.
   std::optional<uint64_t> next_again() const;
   size_t to_deliver_again() const { return repeats_ ? repeats_->queue.size() : 0; }
   // Records the redelivery of next_again(), and returns its new consumer sequence.
@@ -195,7 +195,7 @@ class DeliveryState {
 
   bool has_changed() const { return has_told_ || (open_ && !open_->changes.empty()); }
   std::string take_changes();
-  // The whole state, and about how many bytes that takes.
+  // Return the encoded whole state, and an estimate of its size.
   std::string encode() const;
   size_t encoded_bytes() const;
   // decode() replaces the state, and apply() adds changes. Both return false for invalid input;
@@ -252,7 +252,7 @@ class DeliveryState {
     }
   };
 
-  // Nothing: the message does not wait for an acknowledgement.
+  // Returns nullopt if the message is not pending.
   std::optional<PendingMap::iterator> find(uint64_t seq);
   void drop_changes();
   void note(char what, uint64_t seq, Instant at = {});

@@ -99,7 +99,7 @@ class FilterIndex {
     return {shape, hash_of(tokens, shape)};
   }
 
-  std::map<Shape, size_t> shapes_;  // and how many filters have each
+  std::map<Shape, size_t> shapes_;  // the number of filters of each shape
   std::unordered_map<uint64_t, Owners> owners_;
 };
 

@@ -23,11 +23,11 @@ class GivenUpMessages {
 
   uint64_t size() const { return size_; }
   bool empty() const { return size_ == 0; }
-  // Nothing: the message is not contained.
+  // Returns the message's number of deliveries, or nullopt if it is not in the set.
   std::optional<uint64_t> times(uint64_t seq) const;
   // The first messages at or after `seq`. The next run may continue this one.
   std::optional<Run> next(uint64_t seq) const;
-  // How many have this number of deliveries.
+  // Returns the number of messages that were delivered `times` times.
   uint64_t count_of(uint64_t times) const;
   // An upper bound of the number of runs.
   uint64_t most_runs() const;

@@ -16,13 +16,13 @@ namespace pipit::js {
 
 // The maximum number of held jobs that a key lists in memory.
 inline constexpr uint64_t kNextHeld = 64;
-// Fewer keys are searched for one by one.
+// With fewer keys than this, each key gets its own search instead of a shared scan.
 inline constexpr size_t kScannedKeysLeast = 8;
 
 // A query for the next held jobs of one key, and its result.
 struct HeldListing {
   std::string key, prefix;
-  bool is_literal = false;  // `prefix` is the subject of all of them
+  bool is_literal = false;  // all of the key's jobs have the subject `prefix`
   bool is_narrow = false;   // `prefix` contains the key
   // The sequences to search. If no job is found, the result may raise the first one.
   store::SequenceRange range = {};

@@ -37,7 +37,7 @@ class Interest {
     done,     // the reader has provably consumed it
     waiting,  // the reader has still to get it, or does not know its position yet
   };
-  // Asks all readers.
+  // Returns the highest Need of all readers for a message.
   using Ask = std::function<Need(uint64_t seq, std::string_view subject)>;
 
   explicit Interest(Ask ask) : ask_(std::move(ask)) {}
@@ -45,12 +45,12 @@ class Interest {
   // How many consumers Ask may have to ask about one message. With many, fewer messages are examined in a turn.
   void set_consumers(size_t count) { asked_ = count; }
 
-  // The answer of a reader may have changed for these sequences.
+  // Queues these sequences for examination, because a reader's Need may have changed.
   void examine(store::SequenceRange range) { add({range.first, range.last, false}); }
   // The same for the messages in the range that `filter` takes. The store's indexes find them, so the others cost nothing.
   using Filter = std::shared_ptr<const ConsumerFilter>;
   void examine_matching(store::SequenceRange range, Filter filter);
-  // The same for a message that a client has just acknowledged or terminated, which is proof.
+  // Queues a message that a client has acknowledged or terminated, which is proof under rule 2.
   void acknowledged(uint64_t seq) { add({seq, seq, true}); }
 
   // Deletes the messages that no reader needs. Returns true if there are more to examine.
@@ -77,7 +77,7 @@ class Interest {
   // read() on another thread, and the result to finish().
   struct FarRead {
     std::vector<Range> ranges;
-    size_t most = 0;          // messages
+    size_t most = 0;          // the maximum number of messages
     Filter filter = nullptr;  // null: all messages of the ranges
   };
   struct FarMessages {
@@ -89,10 +89,10 @@ class Interest {
     std::vector<Message> messages;
     std::vector<Range> rest;
     std::vector<Range> failed;  // tried again by the next run()
-    Filter filter;              // of the FarRead
+    Filter filter;              // the filter of the FarRead
   };
   FarRead take_far();
-  // The same for the next piece of examine_matching(). Call it after run(). It has no ranges until the last piece is finished.
+  // Returns the next read for examine_matching(); call it after run(). It is empty while the previous read is running.
   FarRead take_matching();
   static FarMessages read(const StreamSetup& stream, const FarRead& wanted);
   // True: run() has more to examine.

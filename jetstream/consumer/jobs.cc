@@ -94,7 +94,7 @@ void Jobs::settle() {
     if (!dying_.empty() && !is_given_up(job.seq)) dying_.erase(job.seq);
     replays_.erase(job.seq);
     if (!keys_) continue;
-    // An answer has freed the key already. So if the job still has its key, its message was removed.
+    // A worker's reply frees the key. So if the job still occupies its key, its message was removed.
     if (was_in_work)
       keys_->linger(job.seq, later(job.at, DeliveryState::wait_after(rules(), job.deliveries)));
     else

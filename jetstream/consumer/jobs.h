@@ -51,7 +51,7 @@ class Jobs {
     // The consumer runs one search at a time, so this does nothing during another one. The consumer
     // is woken when the read ends.
     virtual void read_far(Read read) = 0;
-    // As in Consumer::World.
+    // Forwards to Consumer::World::send_letters().
     virtual void send_letters(store::Ticket ticket, const LetterOrderRef& order) = 0;
   };
 
@@ -98,7 +98,7 @@ class Jobs {
   std::vector<std::pair<uint64_t, int64_t>> running_delays() const;
   // Call it when a client resets the consumer, before the DeliveryState is reset.
   void reset();
-  // Null: no feature of job queues applies now.
+  // Returns statistics for monitoring, or null if no job queue feature is in use.
   std::shared_ptr<const JobFigures> figures() const;
   // Corrects the counts of the DeliveryState: jobs that wait for their dead letters count as
   // pending, not as given up.
@@ -113,11 +113,11 @@ class Jobs {
   // up or finish it.
   bool die(uint64_t seq, Death::Reason reason, std::string_view text = {});
   void saved(const Result<store::Ticket>& ticket);
-  // True: some jobs are done.
+  // Applies the results of an order. Returns true if it has finished any job.
   bool finished(const LetterOrder& order);
   // Call it when the consumer is deleted or reset. Its pending dead letters are still stored.
   void abandon();
-  // False: the stream of these letters does not list the consumer any more.
+  // Returns false if the dead-letter stream no longer lists the consumer.
   bool replay(ReplayOrder& order);
 
   // -- jobs_delivery.cc: jobs that come before the new messages of the stream
@@ -128,7 +128,7 @@ class Jobs {
     const Replay* const replay = replay_of(seq);
     return replay == nullptr ? seq : replay->job;
   }
-  // How many jobs it has still to deliver, and whether next() has something to do.
+  // The number of undelivered jobs, and whether next() has work to do.
   uint64_t undelivered() const { return replays_.undelivered() + held(); }
   bool has_due() const {
     return replays_.has_queued() || !unknown_.empty() || (keys_ && keys_->has_due());
@@ -138,14 +138,14 @@ class Jobs {
   void invalidate(uint64_t below) {
     if (keys_) keys_->invalidate(below);
   }
-  // Frees the keys whose time is over, and starts the reads that update the keys, also while no pull request waits.
+  // Frees the keys whose timeouts have passed, and starts reads that update keys, even without a pull request.
   void prepare(bool may_read);
   // Do not call it during a search. `wanted` messages may be sent now. Returns false if the store
   // must be read first. Otherwise the caller delivers `message`, or calls again if that is null.
   bool next(size_t wanted, MessageRef& message);
   // Like next(), for the redelivery of a replayed job. `message` is null if its letter was deleted.
   bool load_again(uint64_t seq, MessageRef& message);
-  // Notes the delivery of what next() has returned.
+  // Records the delivery of the job that next() returned.
   void deliver(const store::MessageView& job, Instant now);
   // Holds the stream's next message if its key is busy. If it returns false, deliver the message
   // and call begin().
@@ -157,7 +157,7 @@ class Jobs {
   size_t held_in_a_row() const { return held_in_a_row_; }
 
  private:
-  // The first bytes of its own records.
+  // The first bytes of the records that Jobs itself writes.
   static constexpr char kDelayRecord = 'w', kReceiverRecord = 'e';
 
   const ConsumerRules& rules() const { return owner_->setup()->rules(); }
@@ -207,7 +207,7 @@ class Jobs {
   std::optional<KeyOrder> keys_;
   // Pending jobs that got a NAK with a delay, and the number of their deliveries at that time.
   std::map<uint64_t, uint64_t> delayed_;
-  std::string changes_;            // its own records
+  std::string changes_;            // unsaved records that Jobs itself has written
   std::vector<uint64_t> unknown_;  // pending jobs whose keys have still to be read
   size_t held_in_a_row_ = 0;
   Instant recount_at_;  // the earliest time to recount invalid keys

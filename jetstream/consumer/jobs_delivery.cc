@@ -143,8 +143,8 @@ void Jobs::load_far(std::vector<uint64_t> seqs, bool are_replays) {
 void Jobs::learn_keys() {
   struct Job {
     uint64_t seq = 0, letter = 0;
-    SetupRef home = {};        // of the letter
-    std::string subject = {};  // empty: it is gone
+    SetupRef home = {};        // the dead letter's stream
+    std::string subject = {};  // empty: the message was removed
   };
   std::vector<Job> some;
   for (size_t left = unknown_.size(); left > 0 && some.size() < kLoadedAtOnce; --left) {

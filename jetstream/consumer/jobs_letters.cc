@@ -1,4 +1,4 @@
-// This part of Jobs turns failed jobs into dead letters, and takes the letters that are replayed.
+// This part of Jobs turns failed jobs into dead letters, and accepts replayed dead letters.
 #include <algorithm>
 #include <memory>
 #include <string>
@@ -18,7 +18,7 @@ constexpr uint64_t kWaitingTextBytes = uint64_t{8} << 20;
 constexpr size_t kAbandonedMost = 100'000;
 constexpr int64_t kLettersRetryNs = 1'000'000'000;
 
-// The text as the value of a header. It is cut between two characters of UTF-8.
+// Converts the text to a header value, truncating it at a UTF-8 character boundary.
 std::string header_text(std::string_view text) {
   size_t size = std::min(text.size(), kTermTextBytes);
   while (size < text.size() && size + 3 > kTermTextBytes && (text[size] & 0xc0) == 0x80) --size;
@@ -69,7 +69,7 @@ bool Jobs::is_in_work(uint64_t seq) const {
          !is_delayed(seq, state_.deliveries(seq));
 }
 
-// The stream that has the letter of a replayed job. Null: it was deleted, or does not list the consumer any more.
+// Returns a replay's dead-letter stream, or null if that was deleted or no longer lists the consumer.
 SetupRef Jobs::home_of(uint64_t id) const {
   const Replay* const replay = replay_of(id);
   return replay == nullptr ? nullptr : streams_.find(replay->home_ns);
@@ -141,7 +141,7 @@ void Jobs::tend_letters() {
   terminated_.drop_below(first ? first->first : UINT64_MAX);
   const Instant now = world_.now();
   if (sending_) return;
-  // The stream has lost these jobs.
+  // Forget the failed jobs that the stream has removed.
   if (dying_.size() > parked() && (!first || (has_receiver() && retry_at_ <= now)))
     for (const Death& death : dying_.first(SIZE_MAX))
       if (!death.is_parked && !is_given_up(death.seq)) dying_.erase(death.seq);

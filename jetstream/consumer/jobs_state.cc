@@ -1,4 +1,4 @@
-// This part of Jobs writes and reads its whole state, takes settings, and makes reports.
+// This part of Jobs stores and restores the whole state, applies settings, and builds reports.
 #include <algorithm>
 #include <memory>
 #include <string>
@@ -70,7 +70,7 @@ std::string Jobs::encode() const {
   return records;
 }
 
-// A backup cannot say that a job was terminated. So the job is pending there, and its worker terminates it again.
+// A backup cannot represent a terminated job. It lists the job as pending, so a worker terminates it again.
 DeliveryState Jobs::plain_state() const {
   DeliveryState copy = state_.plain(keys_ ? keys_->first_held() : 0);
   if (dying_.empty() && terminated_.empty()) return copy;
@@ -150,7 +150,7 @@ std::shared_ptr<const JobFigures> Jobs::figures() const {
   return figures;
 }
 
-// A job that was terminated at its first delivery is given up, but was not delivered again.
+// given_up() includes jobs that were terminated at their first delivery, and so never redelivered.
 uint64_t Jobs::redelivered() const {
   return rules().max_deliver == 1 ? 0 : state_.redelivered() - state_.given_up_after(1);
 }

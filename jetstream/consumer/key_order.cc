@@ -273,7 +273,7 @@ void KeyOrder::roll_back(uint64_t last_seq) {
   invalidate(UINT64_MAX);
 }
 
-// The count 0 says that the key holds no job any more.
+// A record with the count 0 means that the key no longer has held jobs.
 void KeyOrder::write(std::string& out, const Entry& entry) const {
   const Key& key = entry.second;
   out += kKeyRecord;

@@ -64,7 +64,7 @@ class KeyOrder {
   // If the job has begun and not ended, it keeps its key until end(), or until end_lingering() has reached that time.
   void linger(uint64_t seq, Instant until);
   void end_lingering(Instant now);
-  // The earliest of these times; none: no job lingers.
+  // Returns the earliest end of a linger(), or none if no job lingers.
   Instant first_linger() const { return by_end_.empty() ? Instant() : by_end_.begin()->first; }
 
   // The next job of a free key.
@@ -101,8 +101,8 @@ class KeyOrder {
   using FreeKeys = std::multimap<std::pair<bool, uint64_t>, Entry*>;
   struct Key {
     uint64_t pending = 0;  // above 1 only for jobs from before ordering was enabled
-    uint64_t job = 0;      // the latest pending one
-    Instant since;         // since when that job holds others
+    uint64_t job = 0;      // the key's latest pending job
+    Instant since;         // when that job began to block others
     uint64_t held = 0, from = 0;
     std::vector<uint64_t> next;  // the first held jobs
     std::vector<uint64_t> replays;
@@ -131,10 +131,10 @@ class KeyOrder {
   const ClockOffset& clock_;
   std::unordered_map<std::string, Key> keys_;
   std::unordered_map<uint64_t, Entry*> pending_;
-  FreeKeys free_;  // they have jobs to deliver, and none pending
+  FreeKeys free_;  // keys with deliverable jobs and no pending job
   std::vector<Entry*> changed_, invalid_;
   std::unordered_set<Entry*> short_;       // they are not narrow, and know few of their held jobs
-  std::map<uint64_t, Instant> lingering_;  // until when
+  std::map<uint64_t, Instant> lingering_;  // end times, by sequence
   std::set<std::pair<Instant, uint64_t>> by_end_;  // the same, by that time
   std::string linger_changes_;
   uint64_t held_ = 0, passed_ = 0;

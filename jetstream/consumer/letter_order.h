@@ -13,12 +13,12 @@
 
 namespace pipit::js {
 
-// How long the store keeps the id of a deleted letter, at least.
+// The minimum time for which the store remembers the id of a deleted dead letter.
 inline constexpr int64_t kLetterIdLifeNs = int64_t{24} * 3600 * 1'000'000'000;
 inline constexpr size_t kLettersAtOnce = 512;
 
 struct Death {
-  // The values are stored.
+  // The numeric values are part of the stored format.
   enum class Reason : uint8_t {
     max_deliver,
     terminated,
@@ -33,7 +33,7 @@ struct Death {
   Reason reason = Reason::max_deliver;
   uint64_t deliveries = 0;
   std::string text = {};  // what followed +TERM
-  // These two are not stored. A job that is not parked in the DeliveryState is given up there.
+  // These flags are not stored. Without is_parked, the DeliveryState lists the job in given_up().
   bool is_replay = false, is_parked = false;
 
   Kind kind() const {
@@ -44,13 +44,13 @@ struct Death {
 
 // The streams that list one consumer in pipit.dead_letters_of.
 struct DeadLetterStreams {
-  SetupRef receiver = {};  // null: none does
+  SetupRef receiver = {};  // stores new dead letters; may be null
   // Lists the whole queue, while `receiver` names the consumer. It may have older letters, which can be replayed.
   SetupRef shadowed = {};
   bool is_deleted =
       true;  // false: if a former receiver is missing here, an update has taken the entry out
 
-  // By StreamSetup::life_ns(); null: it is neither.
+  // Returns the stream with this StreamSetup::life_ns(), or null if neither has it.
   SetupRef find(int64_t life_ns) const {
     if (receiver && receiver->life_ns() == life_ns) return receiver;
     return shadowed && shadowed->life_ns() == life_ns ? shadowed : nullptr;
@@ -84,10 +84,10 @@ struct LetterOrder {
   ConsumerRef consumer;
   SetupRef old_home = {};  // of the letters of replayed jobs; null: no item is one, else all are
   std::vector<Item> items = {};
-  std::string refusal = {};  // why some are still open
-  MemoryCharge memory = {};  // of the letters
+  std::string refusal = {};  // why some items are still open
+  MemoryCharge memory = {};  // the dead letters' memory
   bool frees_room = false;   // each job leaves the receiver's store when it has its letter
-  // Its consumer was deleted or reset. Only that consumer's reactor uses this, at any time.
+  // True if the consumer was deleted or reset. Only its reactor uses this flag, at any time.
   bool is_abandoned = false;
 
   // Call it when the store has undone its uncommitted writes.

@@ -123,7 +123,7 @@ bool MessageFeed::count_new(const StreamSetup& stream, const ConsumerFilter& fil
   return true;
 }
 
-// How many messages to read at once from `lasts[at]` on: as far as it pays to read those in between, too.
+// Returns how many messages to read at once from `lasts[at]` on. Nearby messages share one read.
 size_t MessageFeed::close_by(size_t at) const {
   constexpr size_t kLooked = 8, kApart = 4;
   const size_t end = at + kLooked;

@@ -44,7 +44,7 @@ class MessageFeed {
             RecentMessages& recent);
   // The caller has to set the filter of the result.
   MessageSearch search(size_t most) const;
-  // The same, if pending() is 0 and count_new() could not confirm that. It drops the messages that were read ahead.
+  // Like search(), for a pending() of 0 that count_new() could not confirm. It drops the read-ahead.
   MessageSearch confirm_end(size_t most);
   void found(FoundMessages found);
 
@@ -79,7 +79,7 @@ class MessageFeed {
 
   // The filter has changed. The messages of last_per_subject that are left still come first; without any it continues at `seq`.
   void refilter(uint64_t seq);
-  // True if front() is one of last_per_subject.
+  // True if front() is one of the initial last_per_subject messages.
   bool is_last_of_subject() const { return ahead_lasts_; }
 
   // Drops the messages that were read ahead. The next step() reads them again, if they still exist.
@@ -129,10 +129,10 @@ class MessageFeed {
   Lazy<Lasts> lasts_;
   std::vector<MessageRef> ahead_;
   uint64_t pending_ = 0, counted_ = 0;
-  uint64_t removals_ = 0;  // of the stream, when the whole backlog was counted
+  uint64_t removals_ = 0;  // CommittedState::removals at the last full count
   uint32_t ahead_at_ = 0;
-  uint32_t ahead_bytes_ = 0;  // of the payloads in ahead_
-  bool ahead_lasts_ = false;  // the messages in ahead_ are of lasts_
+  uint32_t ahead_bytes_ = 0;  // the payload bytes in ahead_
+  bool ahead_lasts_ = false;  // the messages in ahead_ come from lasts_
   bool is_counted_ = false;
   bool missed_ = false;
   bool wants_recount_ = false;

@@ -30,7 +30,7 @@ Result<ConsumerStart> start_again(const StreamSetup& stream, const ConsumerConfi
 struct MessageSearch {
   std::shared_ptr<const ConsumerFilter> filter;  // null: reads only the messages in `listed`
   uint64_t from = 0;
-  size_t most = 0;                // messages
+  size_t most = 0;                // the maximum number of messages
   std::vector<uint64_t> listed;   // if not empty, reads these instead of using the filter
   std::optional<uint64_t> count;  // also counts the matches from this sequence on
   // The count decides whether a listing ends, so the search returns no message that is newer than the count.

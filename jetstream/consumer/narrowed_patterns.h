@@ -30,7 +30,7 @@ class NarrowedPatterns final : public ChangingPatterns {
  private:
   mutable std::mutex mutex_;  // guards the members below
   std::map<std::string, size_t> counts_;
-  FilterIndex<const std::string> index_;  // of the keys of `counts_`
+  FilterIndex<const std::string> index_;  // indexes the keys of `counts_`
 };
 
 }  // namespace pipit::js

@@ -18,7 +18,7 @@ namespace pipit::js {
 
 class PendingDeadLetters {
  public:
-  // The first byte of its records.
+  // The first byte of each record that this class writes.
   static constexpr char kRecord = 'd';
 
   size_t size() const { return places_.size(); }
@@ -40,23 +40,23 @@ class PendingDeadLetters {
   // Assigns Death::number, and replaces an earlier entry of the same job.
   void add(Death death, int64_t now_ns);
   void erase(uint64_t seq);
-  // Sets these two fields of a job's Death.
+  // Sets Death::is_replay and Death::is_parked for the job.
   void mark(uint64_t seq, bool is_replay, bool is_parked);
   // A replayed job's new dead letter needs space if the old one is in another stream. The job is
   // then queued as Kind::first_letter, so that it does not block jobs that need no space.
   void set_needs_room(uint64_t seq, bool needs_room);
 
-  // Both append records: of all jobs, or of what has changed since the last call.
+  // encode() appends records for all jobs, and take_changes() for the changes since its last call.
   void encode(std::string& out) const;
   void take_changes(std::string& out) { out += std::exchange(changes_, {}); }
-  // Reads what follows kRecord.
+  // Applies one record, whose first byte (kRecord) the caller has consumed.
   void apply(VarintReader& reader);
   // 63a3ef68 stops reading at a record that it does not know, and would then delete held jobs as done. It ignores a death of
   // the sequence 0, so this appends newer records as the text of one. apply() leaves the reader at the first of them.
   static void wrap(std::string& out, std::string_view newer);
 
  private:
-  using Place = std::pair<Death::Kind, uint64_t>;  // the second is its number
+  using Place = std::pair<Death::Kind, uint64_t>;  // the kind and Death::number
 
   void put(Death death, bool needs_room = false);
   bool remove(uint64_t seq);

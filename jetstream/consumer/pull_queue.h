@@ -93,7 +93,7 @@ class PullQueue {
   void server_stops(Wire& wire);
 
  private:
-  // What a request says about priority groups, as in PullRequest.
+  // A request's priority group fields; see PullRequest.
   struct Member {
     std::string group, pin_id;
     int64_t min_pending = 0, min_ack_pending = 0;

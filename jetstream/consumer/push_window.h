@@ -13,7 +13,7 @@ namespace pipit::js {
 class PushWindow {
  public:
   bool is_open() const { return on_way_ <= window_; }
-  // Messages of this size were sent.
+  // Records that a message of this size was sent.
   void sent(uint64_t bytes) {
     on_way_ += bytes;
     if (!asked_.empty() && on_way_ - asked_bytes_ >= window_) asked_bytes_ += bytes;

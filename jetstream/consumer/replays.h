@@ -26,11 +26,11 @@ struct ReplayOrder {
 
   struct Letter {
     uint64_t letter = 0, job = 0;
-    int64_t ts_ns = 0;         // of the letter
+    int64_t ts_ns = 0;         // the dead letter's timestamp
     std::string subject = {};  // empty: the job is not in its stream any more
   };
   std::vector<Letter> letters = {};
-  int64_t home_ns = 0;  // StreamSetup::life_ns() of the stream that has them
+  int64_t home_ns = 0;  // StreamSetup::life_ns() of the dead-letter stream
   uint64_t replayed = 0;
   struct Skipped {
     uint64_t missing = 0;    // there is no such message
@@ -42,7 +42,7 @@ struct ReplayOrder {
 };
 
 struct Replay {
-  uint64_t letter = 0;  // its sequence
+  uint64_t letter = 0;  // the dead letter's sequence
   int64_t home_ns = 0;  // as in ReplayOrder
   // The sequence and time in the ack subjects of its deliveries. The pair is unique.
   uint64_t job = 0;
@@ -53,27 +53,27 @@ class Replays {
  public:
   static constexpr size_t kBytesOfEach = 272;
 
-  // By their ids.
+  // Returns all replays, by id.
   const std::map<uint64_t, Replay>& all() const { return all_; }
-  // Null: there is none.
+  // Returns null for an unknown id.
   const Replay* find(uint64_t id) const {
     const auto found = all_.find(id);
     return found == all_.end() ? nullptr : &found->second;
   }
-  // 0: there is none.
+  // Returns the id of the replay with this sequence and time, or 0.
   uint64_t id_of(uint64_t job, int64_t ts_ns) const;
   bool has_letter(int64_t home_ns, uint64_t letter) const {
     return letters_.contains({home_ns, letter});
   }
-  // The ids of the first ones that were not dequeued, in the order of their letters.
+  // Returns the ids of the first queued replays, in the order of their dead letters.
   std::vector<uint64_t> queued(size_t most) const;
   bool has_queued() const { return !queue_.empty(); }
-  // The jobs that were not delivered yet.
+  // The number of replayed jobs that were not delivered yet.
   size_t undelivered() const { return all_.size() - delivered_.size(); }
 
   // `position`: the last sequence of the stream that the consumer has delivered.
   void add(Replay replay, uint64_t position);
-  // These two are not among the changes: the DeliveryState says which jobs were delivered.
+  // take_changes() omits these two calls, because the DeliveryState stores which jobs were delivered.
   void dequeue(uint64_t id);
   void deliver(uint64_t id) { dequeue(id), delivered_.insert(id); }
   void erase(uint64_t id);
@@ -88,7 +88,7 @@ class Replays {
 
   std::map<uint64_t, Replay> all_;
   std::map<std::pair<int64_t, uint64_t>, uint64_t> ids_;  // by time and job
-  std::set<std::pair<int64_t, uint64_t>> letters_;        // home and letter
+  std::set<std::pair<int64_t, uint64_t>> letters_;        // dead-letter stream and sequence
   std::set<std::pair<uint64_t, uint64_t>> queue_;         // letter and id
   std::set<uint64_t> delivered_;
   uint64_t added_ = 0;

@@ -124,7 +124,7 @@ class StreamRewind {
   const store::StreamId stream_, notes_;
   const store::SequenceRange restored_;
   std::vector<ConsumerLog::Remembered> rewound_;
-  size_t bytes_ = 0;                 // of their states
+  size_t bytes_ = 0;                 // the size of the rewound states
   uint64_t last_note_ = UINT64_MAX;  // the sequence at which the latest write() ends
 };
 

@@ -34,7 +34,7 @@ void TerminatedJobs::add(uint64_t seq, std::string_view text) {
     write_term_text(changes_, from, its);
     put_text_from(from, std::string(its));
   };
-  // A start may find entries that drop_below() has erased, so the first job does not rely on an earlier one.
+  // Recovery may restore entries that drop_below() erased, so the first job gets its own entry.
   if (text_of(seq) != text || texts_.upper_bound(seq) == texts_.begin()) {
     if (const auto next = seqs_.next(seq + 1); next && !texts_.contains(next->first))
       set(next->first, text_of(next->first));

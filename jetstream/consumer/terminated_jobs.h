@@ -17,12 +17,12 @@ class TerminatedJobs {
  public:
   bool empty() const { return seqs_.empty(); }
   bool contains(uint64_t seq) const { return !empty() && seqs_.times(seq).has_value(); }
-  // Valid for a job that is contained, until the next change.
+  // Returns the +TERM text of a contained job. The view is valid until the next change.
   std::string_view text_of(uint64_t seq) const;
   size_t memory_bytes() const { return seqs_.memory_bytes() + text_bytes_; }
 
   void add(uint64_t seq, std::string_view text);
-  // These two are not among the changes: the DeliveryState says which jobs are given up.
+  // take_changes() omits these two calls, because the DeliveryState stores which jobs have failed.
   void drop_below(uint64_t seq);
   void drop_above(uint64_t seq);
 

@@ -17,8 +17,8 @@ struct ConsumerEvent {
   enum class Kind : uint8_t { naked, terminated, exceeded, acknowledged };
   Kind kind = Kind::naked;
   uint64_t stream_seq = 0, consumer_seq = 0, deliveries = 0;
-  std::string reason;   // of `terminated`, if there is one
-  int64_t took_ns = 0;  // of `acknowledged`
+  std::string reason;   // optional, for Kind::terminated
+  int64_t took_ns = 0;  // for Kind::acknowledged
 };
 
 // The consumer that an advisory refers to.

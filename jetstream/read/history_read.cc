@@ -120,7 +120,7 @@ class HistoryRead::Work {
     if (!has_all) return has_all.error();
     if (has_all.value()) return {};
     batch.last_gap = batch.through;
-    // A long range may have the gap, and is not searched for it.
+    // A long range is assumed to contain the gap, to save a search.
     for (auto at = batch.messages.rbegin();
          at != batch.messages.rend() && batch.last_gap - at->seq <= kShortRange; ++at) {
       const auto is_complete = has_all_between(at->seq, batch.last_gap);

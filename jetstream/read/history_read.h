@@ -62,7 +62,7 @@ class HistoryRead {
 
   const SetupRef stream_;
   HistoryQuery query_;
-  std::unique_ptr<Work> work_;  // from the first step to the last
+  std::unique_ptr<Work> work_;  // exists from the first step to the last
 };
 
 }  // namespace pipit::js

@@ -22,7 +22,7 @@ class RangeSearch {
   RangeSearch(store::Snapshot& snapshot, const store::SubjectFilter& filter,
               store::SequenceRange range, Want want, size_t count);
 
-  // Searches until it is complete, which it returns, or until a slice ends after `deadline_ns`.
+  // Searches until it is complete, or until a slice ends after `deadline_ns`. Returns true if complete.
   Result<bool> run(Now now, int64_t deadline_ns);
   // Up to `count` sequences, oldest first.
   const std::vector<uint64_t>& found() const { return found_; }

@@ -30,7 +30,7 @@ class ConsumerList {
     latest_rules_ = made->rules_ref();
     return made;
   }
-  // Null: there is none.
+  // Returns null if no consumer has this name.
   ConsumerRef find(std::string_view name) const {
     const std::lock_guard lock(mutex_);
     const auto at = place(name);

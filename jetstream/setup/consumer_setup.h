@@ -23,7 +23,7 @@ class ChangingPatterns {
  public:
   virtual ~ChangingPatterns() = default;
   virtual bool takes(std::string_view subject) const = 0;
-  // Each pattern once. Empty if there are more than `most`.
+  // Returns the distinct patterns, or an empty list if there are more than `most`.
   virtual std::vector<std::string> list(size_t most) const = 0;
 };
 // Restricts a consumer to some subjects of its single filter. It is not stored, and an update
@@ -99,11 +99,11 @@ class ConsumerSetup {
   bool is_durable() const { return is_durable_; }
   // Empty if the consumer has no owner.
   std::string_view owner() const;
-  // The owner's permit; empty: none.
+  // The text of the creator's proto::Permit, or an empty string if there is none.
   std::string_view permit() const;
   // False if `headers` name a proto::BoundedUser other than the consumer's owner.
   bool may_be_used_by(std::string_view headers) const;
-  // A copy of the configuration that it was made from.
+  // Returns a copy of the consumer's configuration.
   ConsumerConfig config() const;
   int64_t created_ns() const { return created_ns_; }
   // The internal stream that stores the consumer; 0: it is only in memory.
@@ -116,7 +116,7 @@ class ConsumerSetup {
   const int64_t created_ns_;
   const store::StreamId notes_;
   const bool is_durable_;
-  const bool lists_filters_;  // they were given as filter_subjects
+  const bool lists_filters_;  // the configuration uses filter_subjects
 };
 
 using ConsumerRef = std::shared_ptr<const ConsumerSetup>;

@@ -27,7 +27,7 @@ class RefusedPublishes {
 
   void count(const ApiError& error, Instant now);
   uint64_t of(Why why) const { return at(why).count.load(std::memory_order_relaxed); }
-  // None: never.
+  // Returns the time of the latest rejection for this reason, or none.
   Instant last(Why why) const { return Instant(at(why).last_ns.load(std::memory_order_relaxed)); }
 
  private:

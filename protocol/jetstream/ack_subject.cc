@@ -22,7 +22,7 @@ bool take_token(std::string_view& rest, std::string_view& token) {
   return true;
 }
 
-// The same for a token that has to be a number.
+// Like take_token(), for a token that must be a number.
 bool take_number(std::string_view& rest, uint64_t& out) {
   const char* const end = rest.data() + rest.size();
   const auto [behind, status] = std::from_chars(rest.data(), end, out);

@@ -15,7 +15,7 @@
 namespace pipit::js {
 
 struct AckPlace {
-  uint64_t deliveries = 0;  // this one included
+  uint64_t deliveries = 0;  // including this delivery
   uint64_t stream_seq = 0;
   uint64_t consumer_seq = 0;
   int64_t ts_ns = 0;     // when the message was stored
@@ -42,8 +42,8 @@ struct AckSubject : AckPlace {
   std::string_view stream, consumer;
   bool is_replay = false;  // see mark_replay_ack()
 };
-// Also accepts the long format, which may
-// have more tokens at the end. Nothing: the subject has neither form.
+// Parses the short or the long format, which may have extra tokens. Returns nullopt for other
+// subjects.
 std::optional<AckSubject> parse_ack_subject(std::string_view subject);
 // Returns the consumer's name from a short ack subject, or from a long one with this ack_scope().
 // Empty for other subjects.

@@ -63,7 +63,7 @@ Request delete_message(std::string_view stream, uint64_t seq, bool erase = false
 
 struct NewConsumer {
   std::string_view stream;
-  // These two become part of the subject, which permissions can restrict. `filter` counts only with a name.
+  // Both become part of the request's subject, so permissions can restrict them. `filter` needs a name.
   std::string_view name = {}, filter = {};
   std::string_view config = "{}";  // a JSON object
   std::string_view action = {};    // "create", "update", or empty for either

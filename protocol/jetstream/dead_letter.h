@@ -25,7 +25,7 @@ struct Fields {
   uint64_t seq = 0, deliveries = 0;
 };
 
-// Nothing: these are not the headers of a dead letter.
+// Returns nullopt if these are not the headers of a dead letter.
 inline std::optional<Fields> read(std::string_view block) {
   const auto text = [block](std::string_view name) {
     return proto::header_value(block, name).value_or("");

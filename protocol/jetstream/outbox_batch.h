@@ -19,12 +19,12 @@ inline constexpr std::string_view kOutboxBatch = "$OB-";
 // The batch is for a stream in the link's own account. A service import may pass on only some of its messages, so a stream
 // behind one stores them as plain publishes.
 inline constexpr std::string_view kDirectOutboxBatch = "$OB-D";
-// The same, and the outbox knows that its stream stores every subject of the batch. So imported streams do not answer.
+// Like kDirectOutboxBatch, but the target stream is known to store all subjects, so imported streams do not reply.
 inline constexpr std::string_view kListedOutboxBatch = "$OB-DL";
 
 inline bool is_batch_query(std::string_view reply) { return reply.ends_with(kBatchQuery); }
 
-// `reply`: as the stream has received it. A service import has replaced the outbox's own.
+// `reply` is the subject that the stream received, which a service import may have replaced.
 inline std::string_view batch_offer_for(std::string_view reply) {
   return is_batch_query(reply) ? kBatchOffer : kImportedBatchOffer;
 }

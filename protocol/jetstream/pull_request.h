@@ -22,7 +22,7 @@ struct PullRequest {
 // Returns an error text, or an empty string on success.
 std::string read_pull_request(std::string_view body, PullRequest& out);
 
-// "NATS/1.0 <status>" and nothing else.
+// Returns a header block with only the line "NATS/1.0 <status>".
 std::string status_headers(std::string_view status);
 // The same, with the request's undelivered messages and bytes.
 std::string status_headers(std::string_view status, int64_t pending_messages,

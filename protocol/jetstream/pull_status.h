@@ -28,7 +28,7 @@ struct PullStatus {
   std::string_view text = {};           // after the code: "Consumer Deleted"
   int64_t max_batch = 0;                // only for Kind::max_batch
   std::optional<int64_t> pending = {};  // the request's undelivered messages
-  int64_t last_consumer_seq = 0;        // with a heartbeat: of the last message that was sent
+  int64_t last_consumer_seq = 0;        // in a heartbeat: the last delivery's sequence
 };
 
 // The result refers to `headers`, which is a header block.

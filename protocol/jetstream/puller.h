@@ -24,7 +24,7 @@ class Puller {
     fail,     // the status says why no request can succeed
   };
 
-  // Whether to send a request: no more than `overlap` messages are outstanding.
+  // True if a request is due, because at most `overlap` messages are outstanding.
   bool is_due(int64_t overlap = 0) const { return outstanding_ <= overlap; }
   int64_t outstanding() const { return outstanding_; }
   // Returns `batch`, limited to the consumer's max_batch once a refusal has named that.
@@ -44,7 +44,7 @@ class Puller {
   void forget(int64_t messages = INT32_MAX);
 
  private:
-  // Small, because each connected MQTT session has a Puller.
+  // These members are small, because each connected MQTT session has a Puller.
   int32_t outstanding_ = 0;
   uint32_t bytes_left_ = 0;  // of the only open request; 0: they are not counted
   uint16_t max_batch_ = 0;   // 0: the consumer has refused no batch

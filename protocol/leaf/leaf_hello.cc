@@ -117,7 +117,7 @@ void write_leaf_info(std::string& out, const LeafInfo& info) {
       (info.host.find(':') == info.host.npos ? info.host : "[" + info.host + "]") + ":" +
       std::to_string(info.port);
   json.begin_object().field("server_id", info.server_id).field("server_name", info.server_name);
-  // With 3 the other side would expect this server to continue its message traces.
+  // With protocol version 3, the peer would expect this server to continue its message traces.
   json.field("version", info.version).field("proto", 1);
   text("go", info.go);
   json.field("host", info.host).field("port", info.port).field("headers", info.headers);

@@ -19,7 +19,7 @@ struct LeafInfo {
   std::string server_id, server_name, version, cluster, domain, nonce, go;
   std::string host;  // where the hub listens
   int port = 0;
-  int api_level = 0;           // of JetStream
+  int api_level = 0;           // the JetStream API level
   std::string remote_account;  // with connect_info: the account on the hub
   std::string compression;     // the mode; empty: the server has no compression
   bool headers = false;
@@ -28,7 +28,7 @@ struct LeafInfo {
   bool tls_available = false, lame_duck = false;  // never written; clients read them
   bool jetstream = false;
   bool info_on_connect = false;  // a second INFO follows the CONNECT
-  bool connect_info = false;     // this is the second one
+  bool connect_info = false;     // this is the second INFO
   bool account_is_system = false;
   bool knows_senders = false;           // it obeys the headers of protocol/sender_headers.h
   bool accepts_outbox_batches = false;  // see protocol/jetstream/outbox_batch.h
@@ -53,7 +53,7 @@ void write_compression_request(std::string& out, std::string_view mode);
 struct LeafConnect {
   std::string user, password, token, nkey, jwt, signature;
   std::string server_id, server_name, version, cluster, domain;
-  std::string account;                    // of the side that connects
+  std::string account;                    // the connecting side's account
   std::vector<std::string> deny_publish;  // subjects that the hub must not send
   bool headers = true;
   bool jetstream = false;

@@ -14,7 +14,7 @@ std::string_view without_blanks(std::string_view text) {
   return text;
 }
 
-// Takes the first word of `text`; empty: there is none.
+// Removes and returns the first word of `text`, which is empty if there is none.
 std::string_view first_word(std::string_view& text) {
   text = without_blanks(text);
   size_t size = 0;

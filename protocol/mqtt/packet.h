@@ -67,7 +67,7 @@ constexpr bool is_error(Reason reason) { return static_cast<uint8_t>(reason) >= 
 struct Frame {
   Packet type = Packet::connect;
   uint8_t flags = 0;       // the lower four bits of the first byte
-  size_t header_size = 0;  // of the fixed header
+  size_t header_size = 0;  // the size of the fixed header
   size_t body_size = 0;
   size_t size() const { return header_size + body_size; }
 };
@@ -86,9 +86,9 @@ class Fields {
   uint8_t byte();
   uint16_t two_bytes();
   uint32_t four_bytes();
-  uint32_t number();          // of one to four bytes
-  std::string_view binary();  // with its length in front
-  std::string_view text();    // the same, UTF-8 without a zero byte
+  uint32_t number();          // a variable byte integer
+  std::string_view binary();  // length-prefixed bytes
+  std::string_view text();    // length-prefixed UTF-8 without NUL
   // The next `size` bytes.
   std::string_view take(size_t size);
 

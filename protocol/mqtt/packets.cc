@@ -8,10 +8,10 @@ namespace {
 
 constexpr uint8_t kMaxQos = 2;
 
-// Bits of a CONNECT.
+// The flags of a CONNECT packet.
 constexpr uint8_t kReserved = 0x01, kCleanStart = 0x02, kHasWill = 0x04, kWillRetain = 0x20,
                   kHasPassword = 0x40, kHasUser = 0x80;
-constexpr uint8_t kWillBits = 0x38;  // its QoS and RETAIN
+constexpr uint8_t kWillBits = 0x38;  // the will's QoS and RETAIN
 
 Reason read_will(Fields& in, uint8_t flags, Version version, Will& out) {
   out.qos = flags >> 3 & 3;
@@ -26,7 +26,7 @@ Reason read_will(Fields& in, uint8_t flags, Version version, Will& out) {
   return in.ok() ? Reason::success : Reason::malformed_packet;
 }
 
-// A reason and properties, which both may be missing.
+// Reads the optional reason code and properties at the end of a packet.
 Reason read_rest(Fields& in, PropertyPlace place, Reason& reason, Properties& properties) {
   if (in.at_end()) return Reason::success;
   reason = static_cast<Reason>(in.byte());
@@ -67,7 +67,7 @@ Reason read_connect(std::string_view body, ConnectPacket& out) {
   out.has_will = (flags & kHasWill) != 0;
   out.has_user = (flags & kHasUser) != 0;
   out.has_password = (flags & kHasPassword) != 0;
-  // Version 3.1 ignores the bits that it does not use. Later ones want them to be zero.
+  // Version 3.1 ignores unused bits. Later versions require them to be zero.
   const bool is_v31 = out.version == Version::v31;
   if (!is_v31 && (flags & (out.has_will ? kReserved : kReserved | kWillBits)) != 0)
     return Reason::malformed_packet;

@@ -30,7 +30,7 @@ struct ConnectPacket {
   Properties properties;
 };
 
-// `unsupported_version`: `out.version` may be none of the known ones.
+// After Reason::unsupported_version, `out.version` may hold an unknown value.
 Reason read_connect(std::string_view body, ConnectPacket& out);
 
 struct PublishPacket {

@@ -28,9 +28,9 @@ bool is_valid_filter(std::string_view filter);
 bool is_simple_topic(std::string_view topic);
 bool is_simple_subject(std::string_view subject);
 
-// For a topic that is_valid_topic().
+// Converts a valid topic to a subject.
 std::string subject_of_topic(std::string_view topic);
-// For a subject that was published.
+// Converts the subject of a published message to a topic.
 std::string topic_of_subject(std::string_view subject);
 // '+' becomes '*', a last '#' becomes '>'. For a filter that is_valid_filter().
 std::string pattern_of_filter(std::string_view filter);

@@ -17,7 +17,7 @@ class PropertyWriter {
   void two_bytes(Property property, uint16_t value);
   void four_bytes(Property property, uint32_t value);
   void number(Property property, uint32_t value);
-  // Cut at 65,535 bytes. For texts and binary values.
+  // Adds a string or binary property, truncated to 65,535 bytes.
   void text(Property property, std::string_view value);
   void user(std::string_view name, std::string_view value);
 
@@ -29,9 +29,9 @@ class PropertyWriter {
   std::string block_;
 };
 
-void append_number(std::string& out, uint32_t value);       // of one to four bytes
+void append_number(std::string& out, uint32_t value);       // a variable byte integer
 void append_text(std::string& out, std::string_view text);  // with its length in front
-// `body` with the fixed header in front.
+// Returns `body`, preceded by the fixed header.
 std::string packet(Packet type, uint8_t flags, std::string_view body);
 
 // `properties` are sent to clients of version 5 only. `reason` becomes the code of the client's version.
