@@ -9,7 +9,7 @@
 namespace pipit::net {
 namespace {
 
-constexpr uint64_t kReservedShare = 4;  // of the limit
+constexpr uint64_t kReservedShare = 4;  // at most a quarter of the descriptor limit
 
 // The limit of open files belongs to the process, and so does this sum.
 std::atomic<size_t>& reserved_descriptors() {

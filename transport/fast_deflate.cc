@@ -26,7 +26,7 @@ constexpr std::ptrdiff_t kLongText = 4096;
 // Shorter than deflate allows: four literals then fit one store of 64 bits.
 constexpr int kMaxCode = 14;
 constexpr int kMaxMetaCode = 7;
-// What the codes of a block of text cost at least, in bits. A block that is small by the fixed codes is not worth more.
+// The minimum cost of dynamic Huffman codes, in bits. Smaller blocks use the fixed codes.
 constexpr size_t kSmallBlock = 400;
 
 uint64_t load64(const uint8_t* at) {
@@ -155,7 +155,7 @@ void make_codes(const uint32_t* uses, size_t count, int limit, Code* codes) {
   depth[used - 2] = 0;
   for (size_t i = used - 2; i-- > 0;) depth[i] = static_cast<uint8_t>(depth[parent[i]] + 1);
   const size_t most = static_cast<size_t>(limit);
-  uint32_t taken = 0;  // of all codes of `limit` bits
+  uint32_t taken = 0;  // used code space, in codes of `limit` bits
   for (size_t i = 0; i < used; ++i) {
     const size_t size = std::min<size_t>(depth[leaf_parent[i]] + 1u, most);
     ++of_size[size];
@@ -207,8 +207,8 @@ struct CodeSizes {
   size_t count = 0;
   size_t lengths = 0, distances = 0;  // codes that are named
   std::array<Code, 19> codes;
-  size_t meta = 0;  // of `codes`, named
-  size_t bits = 0;  // of all
+  size_t meta = 0;  // entries of `codes` in the header
+  size_t bits = 0;  // total size
 
   static int extra_bits(uint8_t symbol) {
     return symbol < 16 ? 0 : symbol == 16 ? 2 : symbol == 17 ? 3 : 7;
@@ -273,7 +273,7 @@ struct FastDeflate::Tables {
   std::array<uint32_t, kDistanceCodes> distances;
   std::array<Code, kLengthCodes> length_codes;
   std::array<Code, kDistanceCodes> distance_codes;
-  CodeSizes sizes;  // of the two above
+  CodeSizes sizes;  // code lengths of the two tables above
   Form form = Form::stored;
   size_t literal_bits_max = 0;  // for a text that uses the sequences and codes of this one
   // A block takes no more than if it were stored, and the last store of 64 bits passes its end.
@@ -407,7 +407,7 @@ void FastDeflate::find_sequences(const uint8_t* text, const uint8_t* begin, cons
   uint8_t* said = tables.literals.data();
   const uint8_t* literals = begin;  // not encoded yet
   const uint8_t* at = begin;
-  // So that 16 bytes can be read from everywhere.
+  // Stops early, so that a 16-byte read is valid at every position.
   const uint8_t* const last = end - std::min<std::ptrdiff_t>(end - begin, 16);
   // In a long text a match that is passed over at its first byte is found at its second.
   const size_t step = end - begin > kLongText ? 2 : 1;

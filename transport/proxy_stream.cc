@@ -9,7 +9,7 @@
 namespace pipit::net {
 namespace {
 
-constexpr size_t kReadMax = 256;  // of what is skipped, at a time
+constexpr size_t kReadMax = 256;  // bytes skipped per read
 
 }  // namespace
 
@@ -71,7 +71,7 @@ void ProxyStream::on_read(size_t n) {
   if (!closed_ && skip_ == 0) step_aside();
 }
 
-// The bytes behind the header are the client's; they are too few to pause the reading.
+// The bytes after the header belong to the client; they are too few to pause reading.
 void ProxyStream::step_aside() {
   const std::string first = std::exchange(head_, {});
   for (size_t used = 0; used < first.size() && !closed_;) {

@@ -41,8 +41,8 @@ class ProxyStream final : public ByteStream, private StreamHandler {
   StreamHandler* handler_ = nullptr;
   PeerAddress peer_;
   std::string head_;
-  size_t missing_ = 1;  // of the header, as far as can be told
-  size_t skip_ = 0;     // behind head_
+  size_t missing_ = 1;  // header bytes known to be missing
+  size_t skip_ = 0;     // bytes to discard after head_
   bool known_ = false, paused_ = false, closed_ = false;
 };
 

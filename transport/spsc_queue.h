@@ -5,7 +5,7 @@
 // bound by checking its length.
 //
 // I1  tail_ is written by the producer only, taken_ by the consumer only.
-// I2  A slot is filled, and the chunk behind it linked, before the tail_ that covers it is published
+// I2  A slot is filled, and the next chunk linked, before the tail_ that covers it is published
 //     (release); the consumer loads tail_ with acquire before it touches either.
 // I3  push() only stages: nothing is visible before publish().
 // I4  A producer that finds the queue too long says so in awaited_, then looks at taken_ once more;

@@ -26,7 +26,7 @@ inline constexpr int kMinClientRsaBits = 1024;
 // The lifetime of a session ticket, and the rotation interval of the ticket key.
 inline constexpr uint32_t kTicketLifetimeS = 24 * 3600;
 
-// Why a client refuses a server's certificate, whichever library says so.
+// Error texts for a rejected server certificate, shared by both TLS libraries.
 inline constexpr const char* kCertificateOfAnother = "certificate: it is for another name";
 inline constexpr const char* kCertificateUntrusted = "certificate: its authority is not trusted";
 inline constexpr const char* kCertificateExpired = "certificate: it has expired";

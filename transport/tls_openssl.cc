@@ -59,7 +59,7 @@ std::string find_functions() {
 
 std::string load_functions() {
   if (std::string fault = find_functions(); !fault.empty()) return fault;
-  // Else exit() would clean it up under threads that use it.
+  // Otherwise exit() would clean OpenSSL up while other threads use it.
   if (lib.OPENSSL_init_crypto(OPENSSL_INIT_NO_ATEXIT, nullptr) != 1)
     return "OpenSSL cannot be initialised";
   return {};

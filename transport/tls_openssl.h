@@ -2,8 +2,8 @@
 // TlsContext. Included by tls_openssl*.cc only.
 //
 // The library is loaded with the first TLS context, not with the program: a broker without TLS would
-// else start 4 ms later and need 1.7 MB more. So its functions are called through `lib`, which is
-// complete once load_library() has said that all is well. Macros of its headers that call functions
+// otherwise start 4 ms later and need 1.7 MB more. So its functions are called through `lib`, which is
+// complete once load_library() has succeeded. Macros of its headers that call functions
 // by their names cannot be used; the link fails on them.
 #pragma once
 #include <openssl/bio.h>
@@ -225,7 +225,7 @@ struct Verification {
   std::vector<std::string>
       issuers;  // the client's verified chain without its own certificate, as DER
 
-  // Of the full handshake, or from the ticket of a resumed one.
+  // Returns the result of a full handshake, or reads it from a resumed session's ticket.
   static Verification of(const SSL* ssl);
   // `end` is 0 if the session has no ticket.
   static Verification from_ticket(SSL_SESSION* session);

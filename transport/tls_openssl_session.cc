@@ -44,7 +44,7 @@ struct TlsSession::Impl {
   std::string fault;
   bool client = false;
 
-  // What OpenSSL reads from and writes to.
+  // The BIO callbacks through which OpenSSL reads and writes.
   static int send(BIO* wire, const char* bytes, int size) {
     static_cast<Impl*>(lib.BIO_get_data(wire))->out->append(bytes, static_cast<size_t>(size));
     return size;

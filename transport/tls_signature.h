@@ -14,7 +14,7 @@ bool signatures_built();
 struct RsaNumbers {
   std::string modulus, exponent;
 };
-// Reads a SubjectPublicKeyInfo or an RSAPublicKey of PKCS #1, in DER. Nothing: it is no RSA key of 2048 to 8192 bits.
+// Parses a DER SubjectPublicKeyInfo or PKCS #1 RSAPublicKey; nullopt unless it is an RSA key of 2048 to 8192 bits.
 std::optional<RsaNumbers> parse_rsa_public_key(std::string_view encoded);
 
 // RS256: RSASSA-PKCS1-v1_5 with SHA-256. Fails unless the key has 2048 to 8192 bits.

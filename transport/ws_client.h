@@ -81,9 +81,9 @@ class WsClientStream final : public ByteStream, private StreamHandler {
   WsClientFrames frames_;
   std::string payload_;
   StreamHandler* handler_ = nullptr;
-  std::span<std::byte> room_;  // of the handler, between on_alloc() and on_read()
+  std::span<std::byte> room_;  // the handler's buffer, from on_alloc() to on_read()
   std::string held_;           // frames that are not sent yet
-  size_t sent_ = 0;            // of them
+  size_t sent_ = 0;            // bytes of held_ already sent
   bool starved_ = false;       // the handler waits for on_writable()
   bool closed_ = false;
 };

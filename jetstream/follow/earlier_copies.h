@@ -24,7 +24,7 @@ store::Lookup<store::StoredMessage> message_before(const StreamSetup& stream, ui
 std::optional<SourceNotes::Note> position_of(const store::StoredMessage& message,
                                              std::string_view key);
 // Calls `visit` with each key and value of a map by source_key() whose source may have made `message`. A header and a key both
-// begin with the name of the origin, and a blank.
+// begin with the origin's name and a space.
 template <class Map, class Visit>
 void visit_sources_of(const store::StoredMessage& message, Map& by_key, const Visit& visit) {
   const std::string_view header = source_header_of(message);

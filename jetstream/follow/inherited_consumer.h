@@ -34,7 +34,7 @@ class InheritedConsumer {
 
   struct Found {
     uint64_t next = 0;  // the first sequence that it has not acknowledged
-    // It is not older than the copying stream, and has the filters of the source.
+    // True if the consumer is not older than the copying stream, and has the source's filters.
     bool fits = false;
   };
   // Looks at an origin in the same account, on its reactor. Nothing: there is no such consumer.

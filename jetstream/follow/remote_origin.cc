@@ -73,7 +73,7 @@ constexpr int64_t kMostUnacknowledged = 8192;
 struct RemoteOrigin::Reply {
   std::optional<AnsweredConfig> config;
   AnsweredPlace delivered;
-  AnsweredState state;  // of a stream
+  AnsweredState state;  // only in a stream's info
   uint64_t pending = 0;
   bool is_bound = false;
   std::optional<proto::Timestamp> created;
@@ -126,7 +126,7 @@ void RemoteOrigin::begin(Start start) {
   // The origin refuses a new deliver subject for a durable consumer while the old one has a subscriber.
   if (state_ == State::open) wire_->listen({});
   state_ = State::closed;
-  // What was read may not have been stored.
+  // The messages read so far may not have been stored, so they must not be acknowledged.
   asks_.clear();
   acks_.clear();
 }
@@ -156,7 +156,7 @@ bool RemoteOrigin::is_lost() {
     return false;
   }
   if (loss == Loss::link_down || loss == Loss::link_replaced) {
-    simple_ = lacks_level_5_ = false;  // it may be another server now
+    simple_ = lacks_level_5_ = false;  // the next link may lead to another server
     reopen(loss == Loss::link_down ? "the link is down" : "the link has reconnected");
   } else if (loss == Loss::oversized) {
     on_gap();
@@ -341,7 +341,7 @@ void RemoteOrigin::ask() {
   if (!simple_) {
     proto::append_header(headers, kRequiredLevelHeader,
                          is_mirror_ || continues_ || lacks_level_5_ ? "4" : "5");
-    // Also an empty one: the answer to a reset has the identity only if the request has this header.
+    // Sent even if empty: the reply to a reset has the identity only if the request has this header.
     if (!is_mirror_) proto::append_header(headers, kStreamIdentity, start_.identity);
   }
   if (source_.consumer) {
@@ -425,10 +425,10 @@ void RemoteOrigin::hear(const std::function<void(const Opened&)>& opened,
   pending_ = reply.pending;
   consumed_ = consumed_seq_ = 0;
   acknowledges_ = reply.config->acks != "none";
-  name_.verify(!continues_);  // if the origin has not told whose consumer it is
+  name_.verify(!continues_);  // applies if the origin has not reported the consumer's owner
   list_leftovers();
   consumer_ns_ = source_.consumer && reply.created ? reply.created->unix_ns() : 0;
-  // Without a note: a consumer that is older than the last message has delivered it. INT64_MAX is no real time.
+  // Without a stored record, assume that a consumer older than the last message delivered it. INT64_MAX is a placeholder.
   if (LastRead& last = start_.last_read;
       last.consumer_ns == 0 && consumer_ns_ <= last.message_ns && last.message_ns != INT64_MAX)
     last.consumer_ns = consumer_ns_;
@@ -501,7 +501,7 @@ Result<bool> RemoteOrigin::may_discard(const store::StoredMessage& message) cons
 // Closes the consumer without acknowledging this message.
 void RemoteOrigin::keep_at_origin(uint64_t seq) {
   constexpr int64_t kStoppedNs = 60 * kNsASecond;
-  const bool may_be_deleted = kept_ != Kept::unknown;  // else the origin is asked first
+  const bool may_be_deleted = kept_ != Kept::unknown;  // otherwise the retention is queried first
   has_doubted_ = true;
   reopen("the origin delivered an earlier sequence that may not have been copied");
   if (!may_be_deleted) return;
@@ -565,7 +565,7 @@ void RemoteOrigin::stored() {
   if (asks_.empty()) return;
   std::string headers;
   proto::append_header(headers, "Nats-Last-Consumer", std::to_string(consumed_));
-  // Not last_, which would also acknowledge messages with passed sequences that are still on their way.
+  // last_ would also acknowledge redelivered messages that are still in flight.
   proto::append_header(headers, "Nats-Last-Stream", std::to_string(consumed_seq_));
   std::sort(asks_.begin(), asks_.end());
   asks_.erase(std::unique(asks_.begin(), asks_.end()), asks_.end());

@@ -39,7 +39,7 @@ class RemoteOrigin {
     std::optional<proto::Timestamp> time = {};
     // stream_identity() of the origin that the messages so far came from; empty: not known.
     std::string identity = {};
-    bool has_copied = false;  // else `seq` is only where the configuration says to begin
+    bool has_copied = false;  // if false, `seq` is only the configured start
     LastRead last_read = {};
   };
   // Describes a consumer that has just been opened.
@@ -81,7 +81,7 @@ class RemoteOrigin {
  private:
   enum class State : uint8_t { closed, asked, open };
   // How the origin keeps messages; asked only when it matters. A simple consumer of a work queue would delete messages
-  // that are lost on their way, so each message is acknowledged when it is safe here.
+  // that are lost in transit, so each message is acknowledged once it is committed here.
   enum class Kept : uint8_t { unknown, no_answer, by_limits, as_queue, by_interest };
   struct Reply;  // the body of an answer
 
@@ -112,13 +112,13 @@ class RemoteOrigin {
 
   FollowerWorld& world_;
   const StreamSource source_;
-  const StreamSetup& stream_;  // that copies
+  const StreamSetup& stream_;  // the copying stream
   const bool is_mirror_;
   const std::shared_ptr<RemoteWire> wire_;
   const std::shared_ptr<RemoteWire> check_wire_;  // for the requests of check_origin()
   RemoteLiveness liveness_{*wire_};
   const InheritedConsumer inherited_;
-  bool continues_ = false;  // that consumer was asked for
+  bool continues_ = false;  // the last request was for the inherited consumer
   RemoteConsumerName name_;
   // The request for the consumer's info, which RemoteConsumerName::verify() needs.
   enum class Verifying : uint8_t { due, asked, unanswered };
@@ -131,22 +131,22 @@ class RemoteOrigin {
   Start start_;
   bool is_new_stream_ = false;
   bool simple_ = false;         // the origin's server does not support `sourcing` consumers
-  bool lacks_level_5_ = false;  // it has such consumers, but no stream identities
+  bool lacks_level_5_ = false;  // the origin's server does not support stream identities
   bool was_name_taken_ =
-      false;  // that error has set simple_, and the stream's info has to confirm it
+      false;  // a name conflict has set simple_, which the stream's info must confirm
   Kept kept_ = Kept::unknown;
   bool looks_ = false;         // the open request is for kept_
   bool has_doubted_ = false;   // keep_at_origin() was called, so kept_ matters
   bool acknowledges_ = false;  // the open consumer takes acknowledgements
-  int64_t consumer_ns_ = 0;    // of the open consumer, as in LastRead
+  int64_t consumer_ns_ = 0;    // the open consumer's creation time; see LastRead
   std::string deliver_to_;
   int64_t try_at_ns_ = 0, asked_ns_ = 0;
-  uint64_t last_ = 0;  // of the origin, the last that was read
+  uint64_t last_ = 0;  // the origin's sequence of the last message read
   // The last delivery of the open consumer, by its own count and by the origin's.
   uint64_t consumed_ = 0, consumed_seq_ = 0;
   uint64_t pending_ = 0;
   std::vector<std::string> asks_;  // reply subjects of flow control requests
-  std::vector<std::string> acks_;  // of a work queue: these subjects acknowledge what was read
+  std::vector<std::string> acks_;  // work queue only: ack subjects of the messages read
   std::optional<ApiError> error_;
   std::string said_;
 

@@ -29,7 +29,7 @@ class RemoteWire final : public std::enable_shared_from_this<RemoteWire> {
     enum class Kind : uint8_t { message, flow_request, heartbeat };
     Kind kind = Kind::message;
     store::StoredMessage message;  // with the origin's sequence and time
-    uint64_t consumer_seq = 0;     // of a heartbeat: the last that was delivered; 0: not said
+    uint64_t consumer_seq = 0;     // in a heartbeat: the last delivered one; 0: absent
     uint64_t pending = 0;          // the origin's messages after this one
     std::string reply;             // for flow control, or for this message's acknowledgement
   };
@@ -93,7 +93,7 @@ class RemoteWire final : public std::enable_shared_from_this<RemoteWire> {
   mutable std::mutex mutex_;  // protects the members below
   std::optional<Answer> answer_;
   std::deque<Arrival> arrived_;
-  size_t bytes_ = 0;  // of arrived_
+  size_t bytes_ = 0;  // total size of arrived_
   uint64_t count_ = 0;
 };
 

@@ -8,7 +8,7 @@
 namespace pipit::js {
 namespace {
 
-// Each note has one writer, so neither needs a lock. The key of a source has blanks.
+// Each record has one writer, so neither needs a lock. Source keys contain spaces, so these cannot collide.
 constexpr std::string_view kResumedNote = "resumed", kCheckedNote = "checked";
 
 }  // namespace

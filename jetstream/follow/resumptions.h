@@ -18,10 +18,10 @@ inline constexpr const char* kOriginCreatedKey = "pipit.origin.created";
 
 class Resumptions {
  public:
-  // All that were not compared yet.
+  // The resumptions that have not been compared with the origin yet.
   struct Unchecked {
     store::SequenceRange seqs;  // the copy's last sequence at the first one, and at the latest
-    int64_t id = 0;             // of the latest
+    int64_t id = 0;             // identifies the latest resumption
   };
 
   // `copy` outlives this.

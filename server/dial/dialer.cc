@@ -147,7 +147,7 @@ std::optional<proto::LeafInfo> as_info(std::string_view line, bool as_leaf) {
   if (proto::lowered(line.substr(0, 5)) != "info ") return std::nullopt;
   std::optional<proto::LeafInfo> info = proto::read_leaf_info(proto::trimmed(line.substr(5)));
   if (!info) return std::nullopt;
-  // Ports for clients, leaf nodes and routes all say INFO.
+  // Client, leaf node and route ports all send an INFO.
   const bool for_leaves = info->info_on_connect || !info->leaf_urls.empty();
   return for_leaves == as_leaf && (!as_leaf || info->client_id != 0) ? info : std::nullopt;
 }

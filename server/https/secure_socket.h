@@ -21,7 +21,7 @@ class SecureSocket {
   std::string secure(std::shared_ptr<const net::TlsContext> context, const std::string& host);
   std::string send_all(std::string_view bytes);
   // Appends received bytes to `out`; appends none if the connection has ended. A TLS session that ends without a
-  // close alert is no error.
+  // close alert is not an error.
   std::string receive(std::string& out);
 
   const net::SocketAddress& address() const { return socket_.address(); }

@@ -35,7 +35,7 @@ class BodyDecoder {
   // What the next byte belongs to.
   enum class Next : uint8_t {
     size,        // of a chunk, in hexadecimal digits
-    after_size,  // blanks
+    after_size,  // whitespace
     extension,
     size_end,  // the LF of that line
     data,
@@ -52,7 +52,7 @@ class BodyDecoder {
   void expect(char wanted, char c, Next next);
 
   std::string_view fault_;
-  uint64_t left_ = 0;  // of the body, or of the present chunk
+  uint64_t left_ = 0;  // remaining bytes of the body or current chunk
   Next next_ = Next::end;
   uint8_t digits_ = 0;  // of the present chunk's size
   bool chunked_ = false;

@@ -39,7 +39,7 @@ enum class Resolve : uint8_t {
 // are none.
 Result<std::vector<SocketAddress>> resolve(const std::string& host, uint16_t port, Resolve which);
 
-// Of the interfaces that are up. Empty if the system does not tell.
+// Returns the addresses of the interfaces that are up; empty if the system does not report them.
 std::vector<OwnAddress> own_addresses();
 std::string host_name();
 

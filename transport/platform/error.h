@@ -3,7 +3,7 @@
 
 namespace pipit::net {
 
-// As strerror(), which on Windows does not know the errors of sockets.
+// Like strerror(), but also covers socket errors on Windows.
 const char* error_text(int sys_errno);
 // The result of a call of libuv, with a negative errno in place of a negative error.
 int from_libuv(int result);

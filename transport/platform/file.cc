@@ -194,7 +194,7 @@ bool is_terminal(int descriptor) { return uv_guess_handle(descriptor) == UV_TTY;
 
 PublicFile::PublicFile(const std::string& folder, const std::string& name,
                        std::span<const std::string> hidden) {
-  // These would name a file in another way than its URL does, or a hidden stream of one.
+  // On Windows, these characters could alias a path or name an alternate data stream.
   if (kOnWindows && name.find_first_of(":\\") != std::string::npos) return;
   std::string root = real_path(folder);
   if (root.empty()) return;

@@ -24,7 +24,7 @@ Result<std::string> read_file(const std::string& path, size_t max);
 enum class Sync : bool { no, yes };
 // `mode`: the permission bits of a new file.
 Result<void> write_file(const std::string& path, std::string_view bytes, int mode, Sync sync);
-// The same by way of the file `path`.new, so that a reader sees the old or the new contents.
+// Like write_file(), but renames `path`.new into place, so that readers see the old or the new contents.
 Result<void> replace_file(const std::string& path, std::string_view bytes, int mode, Sync sync);
 // These two return 0, or a negative errno. Windows refuses them while another program, such as a virus scanner, has a file
 // open, so there they try for a second.
@@ -50,7 +50,7 @@ std::optional<int64_t> file_change_time_ns(const std::string& path);
 struct DiskSize {
   uint64_t total = 0, available = 0;  // bytes; the latter for this user
 };
-// Of the file system that has `folder`, which may also be a network share.
+// Returns the size of the file system that contains `folder`, which may be a network share.
 std::optional<DiskSize> disk_size(const std::string& folder);
 
 bool is_readable(const std::string& path);

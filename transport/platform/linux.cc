@@ -45,7 +45,7 @@ int64_t silent_for_ns(int socket) {
   return int64_t{info.tcpi_last_data_recv} * 1'000'000;
 }
 
-// It needs no /dev/null, which an empty root directory lacks.
+// An eventfd also works in a chroot without /dev/null.
 int open_spare_descriptor() { return or_errno(eventfd(0, EFD_CLOEXEC)); }
 
 Wake::Wake() : read_end_(or_errno(eventfd(0, EFD_NONBLOCK | EFD_CLOEXEC))), write_end_(read_end_) {}
@@ -67,7 +67,7 @@ void lower_thread_priority(int niceness) { setpriority(PRIO_PROCESS, 0, niceness
 uint32_t allowed_cpus() {
   cpu_set_t set;
   CPU_ZERO(&set);
-  // It fails where the machine has more CPUs than the set can hold.
+  // The call fails if the machine has more CPUs than the set can hold.
   if (sched_getaffinity(0, sizeof set, &set) != 0)
     return static_cast<uint32_t>(std::max(sysconf(_SC_NPROCESSORS_ONLN), 1L));
   return static_cast<uint32_t>(std::max(CPU_COUNT(&set), 1));

@@ -38,7 +38,7 @@ enum class Ready : uint8_t { to_read, to_write };
 int wait_for_socket(int socket, Ready ready, int cancelled, int timeout_ms);
 
 bool has_unread_input(int socket);
-// Whether the peer has closed its side. Only Linux sees that behind unread input.
+// True if the peer has closed its side. Only Linux detects that while input is unread.
 bool has_hung_up(int socket);
 // Bytes that were sent and that the peer has not confirmed. 0: none, or not known.
 size_t unconfirmed_bytes(int socket);

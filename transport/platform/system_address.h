@@ -18,7 +18,7 @@ namespace pipit::net {
 struct SystemAddress {
   SystemAddress() = default;  // room for any address
   explicit SystemAddress(const SocketAddress& address);
-  // Of a Unix socket: a path or, after a NUL, an abstract name of Linux. Nothing if it is too long.
+  // Makes a Unix socket address from a path, or from a NUL and an abstract name (Linux); nullopt if too long.
   static std::optional<SystemAddress> local(std::string_view name);
 
   sockaddr* get() { return reinterpret_cast<sockaddr*>(&storage); }

@@ -17,7 +17,7 @@ class UnixSocketFile {
 
   static size_t max_path_size();
   // Returns a listening, non-blocking socket, which the caller closes after remove(). `mode`: the permission bits; 0: as
-  // the umask says. A socket file on which nothing listens is replaced. Errc::address: the file is in use, is no socket,
+  // the umask permits. A socket file without a listener is replaced. Errc::address: the file is in use, is not a socket,
   // or cannot be made.
   Result<int> listen(const std::string& path, uint32_t mode);
   void remove();  // idempotent

@@ -1,5 +1,5 @@
 // Front: this server as one of the fronts of one account (LeafRemote::rooms, LeafnodeOptions::rooms). It knows the state of
-// the line to the hub and the other fronts, and owns the parts that share history, bans and presence with them.
+// the hub link and of the other front-end servers, and owns the tasks that share history, bans and presence.
 //
 // It lives on one reactor, which owns it, and which also has the link to the hub. Use it on that thread only. It closes when
 // a reload removes `rooms`, or the server stops.
@@ -61,11 +61,11 @@ class Front final : public InternalEndpoint {
   void start();
 
   // ---- The hub.
-  // True if this server is the hub itself. Then the line is always up, and the hub's streams are its own.
+  // True if this server is the hub itself. line() is then always `up`, and the hub's streams are local.
   bool is_hub() const { return is_hub_; }
   Line line() const { return line_; }
   // Begins the subjects of the hub's JetStream API: "$JS.hub.API.", or "$JS.API." on the hub itself. "$KV.BUCKET.KEY" may
-  // follow on a front; on the hub use that subject alone. Empty while the line is down, or the hub has no usable domain.
+  // follow on a front-end server; on the hub use that subject alone. Empty while the link is down, or the hub has no usable domain.
   const std::string& hub_api() const { return hub_api_; }
   // The bytes of the largest message that passes the link in both directions.
   size_t max_payload() const;
@@ -78,7 +78,7 @@ class Front final : public InternalEndpoint {
   JsApiClient& api() const { return *api_; }
 
   // ---- The other fronts.
-  const std::string& name() const { return name_; }  // of this server
+  const std::string& name() const { return name_; }  // this server's name
   const std::string& run() const { return run_; }    // one subject token, new with each Front
   // A front is silent after three of these. It is 5 s, a twelfth of Broker::health_minute_ns.
   int64_t heartbeat_ns() const;
@@ -124,11 +124,11 @@ class Front final : public InternalEndpoint {
   Fronts& owner_;
   const bool is_hub_;
   const std::string name_, run_;
-  JsApiClient* api_ = nullptr;  // it lives as long as this
+  JsApiClient* api_ = nullptr;  // lives as long as this Front
   Line line_ = Line::down;
   HubLink link_;
   uint64_t link_progress_ = 0;                         // at the last heartbeat
-  std::vector<std::shared_ptr<bool>> request_probes_;  // unanswered; empty unless the line is up
+  std::vector<std::shared_ptr<bool>> request_probes_;  // unanswered; empty unless the link is up
   std::string hub_api_;
   std::string denied_;  // a missing permission for bans or presence
   bool reaches_others_ = true, awaits_round_trip_ = false;

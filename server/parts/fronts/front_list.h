@@ -15,7 +15,7 @@ namespace pipit::fronts {
 // {"name":"front1","run":"x7Kq","bucket":17,"revision":12,"lag":0}, with "asks":true if all others shall answer with their own.
 struct Heartbeat {
   std::string name, run;
-  uint64_t revision = 0;  // of the bucket of bans
+  uint64_t revision = 0;  // the enforced revision of the ban bucket
   uint64_t lag = 0;       // FrontStatus::lag()
   bool asks = false;
   int64_t bucket = 0;  // the Unix time at which the bucket of `revision` was created

@@ -1,7 +1,7 @@
 // CompressedStream: a ByteStream in the framing format of S2, on top of another one that is open already.
 //
 // Each write() becomes chunks of 64 KiB at most. One chunk of the peer is decoded at a time, and the next one only when
-// the handler has taken that. Bytes that are no S2 end the stream with EPROTO. An idle stream holds no buffer.
+// the handler has consumed it. Invalid S2 data ends the stream with EPROTO. An idle stream holds no buffer.
 //
 // A leaf link puts it above TLS and, as nats-server does, below the frames of a WebSocket.
 #pragma once
@@ -58,7 +58,7 @@ class CompressedStream final : public net::ByteStream, private net::StreamHandle
   net::StreamHandler* handler_ = nullptr;
   js::archive::S2Decoder decoder_;
   size_t max_chunk_;
-  std::span<std::byte> room_;  // of the handler, between on_alloc() and on_read()
+  std::span<std::byte> room_;  // the handler's buffer, from on_alloc() to on_read()
   std::string received_, decoded_;
   size_t received_at_ = 0, decoded_at_ = 0;  // earlier bytes are consumed
   std::string unsent_;                       // chunks that `below_` has not taken

@@ -2,7 +2,7 @@
 //
 //   INFO -> [TLS] -> [INFO that asks for compression -> INFO again] -> CONNECT -> login (Admission) -> second INFO -> join()
 //
-// If the leaf node says that it is the hub, this server takes the part of the spoke.
+// If the connecting server declares itself the hub, this server acts as the leaf node.
 #pragma once
 #include <memory>
 #include <string>

@@ -60,7 +60,7 @@ class InterestTable {
     uint32_t members;
   };
   struct Entry {
-    uint64_t own = 0;  // of this server
+    uint64_t own = 0;  // subscriptions on this server
     std::vector<OfLink> links;
   };
   struct Seat {

@@ -43,7 +43,7 @@ class InterestUpdates final : public InterestObserver {
   InterestTable& table(const Account& account);
 
  private:
-  struct Scan {  // of the subscriptions that were there before the first link
+  struct Scan {  // iterates over the subscriptions that predate the first link
     const Account* account;
     uint16_t reader;
     uint32_t endpoint = 0, sub = 0;  // the next ones

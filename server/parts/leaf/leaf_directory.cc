@@ -12,7 +12,7 @@ uint32_t LeafDirectory::enter_cluster(const std::string& name, const Account& ac
   auto cluster = std::ranges::find_if(clusters_, [&](const auto& each) {
     return each.second.account == &account && each.second.name == name;
   });
-  // A number is used again as late as possible: messages of its last cluster may still be on their way.
+  // Numbers are reused as late as possible, because messages from the previous cluster may be in flight.
   while (cluster == clusters_.end()) {
     last_cluster_ = last_cluster_ % kMaxClusters + 1;
     if (!clusters_.contains(last_cluster_))

@@ -19,8 +19,8 @@ class LeafDirectory {
  public:
   struct Leaf {
     std::string server_id, server_name, cluster;
-    std::string remote_account;        // of the leaf node; empty: not known
-    const Account* account = nullptr;  // of this server
+    std::string remote_account;        // the account on the leaf node; empty: unknown
+    const Account* account = nullptr;  // the local account
     Origin link;
   };
 
@@ -38,7 +38,7 @@ class LeafDirectory {
   std::optional<Leaf> twin_of(const Leaf& leaf);
   size_t count(const Account& account) const;
 
-  // "host:port" at which leaf nodes can connect; empty: they are told none. Set before the reactors run.
+  // The "host:port" addresses that are advertised to leaf nodes. Set before the reactors run.
   std::vector<std::string> urls;
   int port = 0;  // 0: there is no listener for leaf nodes
   ClusterLinks cluster_links;

@@ -303,7 +303,7 @@ size_t LeafLink::parse(std::string_view& bytes) {
   return 0;
 }
 
-// As Connection::has_turn().
+// True if the rate limit admits the next operation; see Connection::has_turn().
 bool LeafLink::has_turn(std::string_view bytes) {
   proto::LeafParser parser = parser_;
   const proto::LeafEvent event = parser.next(bytes);
@@ -313,7 +313,7 @@ bool LeafLink::has_turn(std::string_view bytes) {
   const bool is_complete = event == proto::LeafEvent::message;
   if (!is_complete && event != proto::LeafEvent::payload_pending) return true;
   const int64_t max = max_taken();
-  if (max >= 0 && args.size - max > int64_t{proto::kMaxSenderBytes}) return true;  // it is refused
+  if (max >= 0 && args.size - max > int64_t{proto::kMaxSenderBytes}) return true;  // too large
   return admission_.pace(args.message.subject.size() + args.message.reply.size() + args.size,
                          is_complete);
 }
@@ -471,7 +471,7 @@ void LeafLink::on_front_message(proto::Message message, const net::SlabRef& slab
   reactor_.delivery().publish_to_links(*this, message, slab);
 }
 
-// A nats-server sends these by itself, so a denied one is no violation.
+// nats-server sends MQTT copies automatically, so a denied one is not a permission violation.
 void LeafLink::on_mqtt_copy(proto::Message message, const net::SlabRef& slab) {
   if (!rules_->takes(message.subject)) return;
   message.reply = {};  // the sender's own stream acknowledges it

@@ -2,7 +2,7 @@
 //
 // The interest of the other server's clients is stored as subscriptions of this endpoint, so messages are delivered to
 // it like to clients. From join() on, the link announces the interest of the account by LS+, some thousand subjects in
-// each turn. Until all are announced it takes nothing from the other side: else a request could pass to there before
+// each turn. Until all are announced, it reads nothing from the peer. Otherwise a request could reach the peer before
 // the interest in its inbox.
 //
 // A message may match several subscriptions of a link. It is sent once, with the names of all queue groups that were
@@ -55,7 +55,7 @@ class LeafLink : public SocketEndpoint<LeafLink, LeafOutbound>,
  public:
   struct Peer {
     std::string server_name;
-    bool headers = true;         // it accepts messages with headers
+    bool headers = true;         // the peer supports headers
     int64_t max_payload = 0;     // larger messages are not sent; 0: no limit
     bool knows_senders = false;  // see proto::LeafInfo
     bool is_clustered = false;   // see is_cluster_member()
@@ -74,13 +74,13 @@ class LeafLink : public SocketEndpoint<LeafLink, LeafOutbound>,
   enum class Reach : uint8_t {
     somebody,
     nobody,  // the other side has no subscriber for it
-    denied,  // by the other side
+    denied,  // the peer's permissions deny the subject
   };
   Reach reach(std::string_view subject);
   // Whether the other side would refuse a message of `size` bytes, which has these headers.
   bool is_too_large(std::string_view headers, size_t size) const;
   // Sends a message over this link alone, whatever is denied for messages of clients. Queue groups with a member on this
-  // side do not get it. Call it only where reach() finds somebody, and the other side takes the size.
+  // side do not get it. Call it only if reach() returns `somebody` and the message is not too large.
   void forward(const Outgoing& message);
   // The bytes that forward() may add before half of the link's room is taken.
   size_t room_to_forward() const;
@@ -96,7 +96,7 @@ class LeafLink : public SocketEndpoint<LeafLink, LeafOutbound>,
   // The account on this side, and the final number of the link. Before join().
   void enter_as(uint64_t cid, const std::string& account);
   // From now on the account's interest is announced, and messages pass in both directions. With `alone` the other side
-  // is not told of the interest of other links.
+  // does not receive the interest of other links.
   void join(Peer peer, LeafRules rules, bool alone = false);
   // After join(): `rules` allow all that the former ones did. Announces the interest again, which they may have held back.
   void widen_rules(LeafRules rules);
@@ -121,7 +121,7 @@ class LeafLink : public SocketEndpoint<LeafLink, LeafOutbound>,
   // The events that hubs and leaf nodes handle differently.
   virtual void on_info(const proto::LeafInfo&) {}
   virtual void on_connect(std::string_view json);
-  // All interest of the account is on its way to the other side.
+  // Called when all of the account's interest is queued for the peer.
   virtual void on_announced() {}
   // The link counts as connected: at join(), or, if it leads to a hub, when the hub's interest has arrived.
   virtual void on_connected() {}
@@ -150,7 +150,7 @@ class LeafLink : public SocketEndpoint<LeafLink, LeafOutbound>,
     proto::Message message;   // as it is sent: `to` is set, and `reply` may end with the subject
     std::string groups;
     std::string headers;             // replace those of `message`, unless they are empty
-    std::string subject, to, reply;  // of `message`, unless those lie in `slab`
+    std::string subject, to, reply;  // copies for `message`, if `slab` does not hold them
     // Has the bytes of `message`. It is kept until flush(), since the next message mostly lies in the same one.
     net::SlabRef slab;
   };
@@ -224,7 +224,7 @@ class LeafLink : public SocketEndpoint<LeafLink, LeafOutbound>,
 
   static constexpr uint32_t kRefusalsSaid = 16;
 
-  InterestTable* interest_ = nullptr;  // of the account; null: enter_as() was not called
+  InterestTable* interest_ = nullptr;  // the account's table; null before enter_as()
   proto::LeafParser parser_;
   CompressedStream* compressed_ = nullptr;  // is, or lies inside, `stream_`; null: no compression
   LeafCompression compression_;             // as agreed
@@ -236,11 +236,11 @@ class LeafLink : public SocketEndpoint<LeafLink, LeafOutbound>,
   std::set<std::string, std::less<>> fixed_;       // announced even without a subscription
   std::set<std::string, std::less<>> answers_;     // announced: "_R_.<6>.>", see ReplyMap::root()
   std::unique_ptr<const PermissionSet> forwards_;  // null: allow_forwarding() was not called
-  std::unique_ptr<router::MatchCache> forwarded_;  // of the same
+  std::unique_ptr<router::MatchCache> forwarded_;  // subject matches for forward()
   std::shared_ptr<const LeafRules> rules_;         // null: join() was not called
   std::string why_;                                // the reason for closing
   int64_t blocked_ns_ = 0;   // when the socket last filled up after it had accepted everything
-  bool is_overdue_ = false;  // it has missed one write deadline since then
+  bool is_overdue_ = false;  // one write deadline has passed since blocked_ns_
   MemberTimer<LeafLink> ping_timer_, announce_timer_;
   MemberTimer<LeafLink> long_pause_timer_{*this, &LeafLink::resume_links};
   MemberTimer<LeafLink> close_timer_{*this, &LeafLink::close_as_slow};
@@ -249,7 +249,7 @@ class LeafLink : public SocketEndpoint<LeafLink, LeafOutbound>,
   size_t to_discard_ = 0;  // remaining bytes of an oversized message
   int64_t last_ping_ns_ = 0;
   uint32_t silent_pings_ = 0;  // PINGs since the last sign of life
-  uint32_t refusals_ = 0;      // of subscriptions, as far as they were reported
+  uint32_t refusals_ = 0;      // subscription refusals reported to the peer
   uint32_t violations_ =
       0;  // messages that the rules for senders have stopped, as far as they were logged
   uint64_t pings_ = 0, pongs_ = 0, answered_pings_ = 0;

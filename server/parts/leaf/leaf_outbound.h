@@ -108,7 +108,7 @@ class LeafOutbound {
 
   std::deque<Batch> batches_;  // never empty
   size_t between_ = 0;         // bytes in those between the first and the last
-  size_t memory_ = 0;          // of all but the last
+  size_t memory_ = 0;          // memory of all batches except the last
   size_t early_batch_ = 0;     // the index of the one to which append_early() writes
   size_t marked_ = 0;
   const std::byte* last_slab_ = nullptr;

@@ -48,7 +48,7 @@ bool is_wanted_copy(const SubscriptionRecord& sub, const proto::Message& message
          ((origin_cid & kStoresOwnMessages) == 0 || message.reply.empty());
 }
 
-// A schedule that may run only while its user has a right. False for the copy that a reader of its stream gets.
+// True for a schedule that depends on its user's permission. False when it is delivered to a reader of its stream.
 bool is_checked_schedule(const proto::Message& message) {
   const auto permit = proto::Permit::of(message.headers(), proto::kSchedulePermitHeader);
   return permit && permit->has_right() && !message.reply.starts_with(js::kAckPrefix) &&

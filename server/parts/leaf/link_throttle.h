@@ -26,7 +26,7 @@ class LinkThrottle {
   struct Message {
     Origin publisher;
     size_t bytes = 0;
-    bool is_from_consumer = false;  // of this server
+    bool is_from_consumer = false;  // a local JetStream consumer sends it
     bool is_at_hub = false;       // the link leads to an edge, which may be closed for this message
     bool reaches_others = false;  // it has a subscriber besides this link
   };
@@ -50,7 +50,7 @@ class LinkThrottle {
   void on_sent(size_t bytes, size_t pending);
 
   // Returns the nanoseconds that the link has to get back to publisher_limit(); call end_grace() if it does. The time
-  // that it uses comes back slowly, so an edge that is always too slow cannot set the pace of others.
+  // used is replenished slowly, so an edge that is always too slow cannot throttle other subscribers.
   int64_t begin_grace(int64_t now_ns);
   void end_grace(int64_t now_ns, const PeerTime& time = PeerTime::without_pauses());
 
@@ -62,7 +62,7 @@ class LinkThrottle {
     size_t shared_for = 0;
     size_t added = 0;  // to the last quarter, in `period`
     uint32_t period = 0;
-    uint16_t number = 0;  // of its latest message
+    uint16_t number = 0;  // identifies the publisher's latest message
   };
 
   // True if the publisher also sends to others.

@@ -3,7 +3,7 @@
 //
 //   - A link does not send the messages of a part's internal client (kLocalClient), unless is_marked_for_links() is true.
 //   - A link neither announces, sends nor accepts a subject for which is_local_subject() is true. Older servers still send
-//     such subjects, so their arrival is no permission violation.
+// such subjects, so their arrival is not a permission violation.
 //   - A link does not announce or serve the subscriptions of js::Host::subscribe_locally(). This protects the stream of
 //     an outbox, whose name a user's stream on another server may have, too.
 //

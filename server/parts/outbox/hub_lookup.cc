@@ -263,7 +263,7 @@ void HubLookup::begin_searches() {
   auto interrupted = std::exchange(searches_, {});
   std::vector<Step> interrupted_steps = std::exchange(steps_, {});
   for (const auto& [subject, lowest] : events_.on_listed()) {
-    // A stream that is not listed may be behind the hub, or in another account.
+    // An unlisted stream may be on a server beyond the hub, or in another account.
     const HubStreams::Stream* const stream = streams_.listed(subject);
     if (stream == nullptr) {
       events_.on_found(subject, {});

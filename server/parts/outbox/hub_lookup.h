@@ -53,16 +53,16 @@ class HubLookup : public std::enable_shared_from_this<HubLookup> {
   void time_out();
   // Lookups that have failed so far do not count towards the time after which the hub is not asked any more.
   void forget_failures() { failing_ns_ = 0; }
-  // Calls `then` with the subject of a stored message, unless the hub does not return it. It needs a link, and is no part
+  // Calls `then` with the subject of a stored message, if the hub returns it. Needs a link, and is not part
   // of a lookup.
   void get_subject(std::string_view stream, uint64_t seq,
                    std::function<void(const std::string&)> then);
-  // The same for the sequence of the subject's newest message; 0: there is none. Does nothing if no listed stream has the subject.
+  // Like get_subject(), but reports the subject's newest sequence, or 0. Does nothing if no listed stream has the subject.
   void get_last_seq(const std::string& subject, std::function<void(uint64_t)> then);
   // Asks whether the link's account at the hub has this stream, passes the verdict to replies(), and calls `then`. Does
   // nothing if the hub cannot answer at present.
   void identify_stream(const std::string& stream, std::function<void()> then);
-  // `name`: the reply subject after the inbox. False: the message is no answer to a request of this class.
+  // `name`: the reply subject after the inbox. Returns false if the message is not a reply to this class.
   bool on_answer(std::string_view name, const MessageView& message);
 
   ReplyFilter& replies() { return replies_; }
@@ -83,8 +83,8 @@ class HubLookup : public std::enable_shared_from_this<HubLookup> {
   struct Search {
     SubjectSearch state;
     uint64_t lowest = 0;
-    int64_t created_ns = 0;  // of the stream
-    uint64_t last_seq = 0;   // of the stream, when the search began
+    int64_t created_ns = 0;  // the stream's creation time
+    uint64_t last_seq = 0;   // the stream's end when the search began
   };
 
   void interrupt();
@@ -115,7 +115,7 @@ class HubLookup : public std::enable_shared_from_this<HubLookup> {
   std::vector<Step> steps_;
   std::map<uint64_t, Step> asked_;          // steps without an answer, by a rising number
   std::map<std::string, Search> searches_;  // by subject
-  // What this lookup has spent on subjects that other publishers share.
+  // The requests and bytes that this lookup has spent on subjects that other publishers share.
   size_t scan_requests_ = 0, scan_bytes_ = 0;
   size_t largest_answer_ = 0;  // bytes
 };

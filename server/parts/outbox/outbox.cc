@@ -430,7 +430,7 @@ void Outbox::pull() {
 
 void Outbox::on_pull_status(const MessageView& message) {
   using Step = js::Puller::Step;
-  // A request that was given up may still end.
+  // Ignores a late status for an abandoned pull request.
   if (message.subject != pull_inbox_ + std::to_string(pulls_)) return;
   const Step step = puller_.on_status(js::parse_pull_status(message.headers));
   if (step == Step::fail || step == Step::retry) return open_later("its consumer is gone");

@@ -15,13 +15,13 @@
 // - The hub answers to `_INBOX.>`. Without that permission nothing is sent; `deny_imports` does not stop the answers.
 // - A subject that can never pass the link, such as `$KV.B.>`, causes a warning in the log, /leafz and health.
 // - After an outage the hub is asked what it has, so its `duplicate_window` does not matter.
-// - A read-only disk keeps acknowledged messages, and a restart has to ask the hub for them. So messages pass only if it can tell.
+// - A read-only disk keeps acknowledged messages, which a restart must look up. So the outbox sends only if the hub can be queried.
 // - If `max_bytes` does not fit into the store, the outbox warns, and works as one without `max_bytes`.
 // - If a reload gives settings that the stream cannot have, it keeps the earlier ones; the log and /leafz give the reason.
 //
 //   outbox.cc           the stream, its consumer, and what is read ahead
 //   outbox_bound.cc     the stored bound of what may have been sent
-//   outbox_delivery.cc  messages on their way, and the answers of the hub
+//   outbox_delivery.cc  messages in flight, and the hub's replies
 //   outbox_batching.cc  the same for fast batches
 //   outbox_aside.cc     subjects that the hub does not take
 //   outbox_lookup.cc    settles messages of which it is not known whether the hub has them
@@ -235,11 +235,11 @@ class Outbox final : public LinkOutbox, public std::enable_shared_from_this<Outb
   bool is_deaf_ = false;              // the hub's permissions block its replies
   bool pumps_soon_ = false;
   bool answers_come_ = false;                // the hub has stored the last message
-  std::vector<OutboxMessage> stored_;        // by the last answer
+  std::vector<OutboxMessage> stored_;        // confirmed by the last reply
   size_t max_in_flight_ = 4 * kMinInFlight;  // bytes; rises while the hub answers quickly
   int64_t slower_ns_ = 0;                    // when that was last lowered
   size_t allowed_on_way_ = 0;                // in this pump(): less if the link has little room
-  int64_t latency_ns_ = kNsPerSecond / 2;    // of answers, on average
+  int64_t latency_ns_ = kNsPerSecond / 2;    // average reply latency
   LinkDeadline deadline_;
   int64_t paused_until_ns_ = 0;
   uint64_t repeated_ = 0;  // not reported yet
@@ -255,8 +255,8 @@ class Outbox final : public LinkOutbox, public std::enable_shared_from_this<Outb
 
   // Subjects whose messages stay in the stream.
   struct Aside {
-    int64_t not_before_ns = 0;  // it is not tried again earlier
-    uint64_t last_seq = 0;      // of its messages that were read
+    int64_t not_before_ns = 0;  // earliest time of the next attempt
+    uint64_t last_seq = 0;      // the subject's highest sequence read so far
   };
   std::map<std::string, Aside> aside_;
   std::string probed_;    // the subject in `aside_` that was checked last

@@ -27,7 +27,7 @@ constexpr int64_t kPauseNs = kNsPerSecond;
 constexpr int64_t kListAgeNs = 60 * kNsPerSecond;
 constexpr size_t kMostOnWay = 16u << 20;
 constexpr uint16_t kWrongLastId = 10070, kIsInProcess = 10158, kTooManyRequests = 429;
-// It has the code 500, although the fault lies with one message.
+// This error has the status 500, although it concerns only one message.
 constexpr uint16_t kRollupFailed = 10111;
 // Errors of a stream that has no room at present, and of one that has no leader.
 constexpr uint16_t kNoRoom[] = {10002, 10023, 10028, 10047, 10077}, kNoLeader[] = {10008, 10118};
@@ -48,7 +48,7 @@ std::string own_headers(const OutboxMessage& message, std::string_view stream,
       js::PublishHeaders(message.headers)[js::PublishHeader::expected_stream];
   if (!expected.empty() && expected != stream)
     proto::append_header(headers, "Nats-Expected-Stream", expected);
-  // It would delete the newer messages that have passed it.
+  // A retried rollup would delete the newer messages that have overtaken it.
   if (marks.is_overtaken(message)) proto::remove_header(headers, "Nats-Rollup");
   proto::remove_header(headers, OutboxMarks::kHeader);
   return headers;
@@ -134,7 +134,7 @@ size_t Outbox::room_for(const std::string& subject) const {
   return stream != nullptr && stream->max_message > 0 ? std::min(room, stream->max_message) : room;
 }
 
-// Whether send() will send `message` right behind `before`.
+// True if send() will send `message` directly after `before`.
 bool Outbox::can_follow(const OutboxMessage& message, const OutboxMessage& before) {
   if (!bound_.allows(message.seq)) return false;
   if (window_.on_way_bytes() + before.size() >= allowed_on_way_ || marks_.is_overtaken(message) ||

@@ -36,7 +36,7 @@ class OutboxMarks {
     unasked,  // learn() was not called for its subject
     stored,
     missing,
-    unknown,  // the hub cannot tell
+    unknown,  // the lookup was inconclusive
   };
 
   // What a lookup has found at the hub on one subject.
@@ -50,7 +50,7 @@ class OutboxMarks {
     bool covers_only_sought = false;
   };
 
-  // `name` tells this outbox from all others, and has no '-'.
+  // `name` uniquely identifies this outbox, and contains no '-'.
   explicit OutboxMarks(std::string name = {}) : name_(std::move(name)) {}
   const std::string& name() const { return name_; }
 
@@ -66,7 +66,7 @@ class OutboxMarks {
   void stored(const OutboxMessage& message);
   void refused(const OutboxMessage& message);
 
-  // Remembers that it was sent and may be at the hub, although the outbox does not keep it in memory.
+  // Records that a message which leaves the window may be at the hub, so that rereading it causes a lookup.
   void suspect(const OutboxMessage& message);
   bool is_suspect(const OutboxMessage& message) const;
   // The outbox has no message before this sequence any more.
@@ -111,7 +111,7 @@ class OutboxMarks {
   };
   // Messages of a subject that later ones may have passed.
   struct Open {
-    std::map<uint64_t, uint64_t> hub_seqs;  // by the sequences of those that are not acknowledged
+    std::map<uint64_t, uint64_t> hub_seqs;  // keyed by each unacknowledged sequence
     Mark last;                              // the highest sequence that was sent
     Mark learned;  // from the hub. Messages in its open range may be missing and not read yet
   };
@@ -124,7 +124,7 @@ class OutboxMarks {
 
   std::string name_;
   uint64_t restored_ = 0;
-  // All by subject:
+  // These maps are keyed by subject.
   std::map<std::string, Mark> refused_;
   std::map<std::string, Open> open_;
   std::map<std::string, uint64_t> suspects_;  // up to this sequence

@@ -261,7 +261,7 @@ bool OutboxWindow::take(uint64_t seq, bool is_stored, OutboxMessage& out) {
 void OutboxWindow::stored(const Answer& answer, int64_t now_ns, std::vector<OutboxMessage>& out) {
   const Entry* const entry = find(answer.seq);
   if (entry == nullptr) return;
-  // The answer to an earlier attempt, or about a duplicate, says nothing of the messages that were sent before it.
+  // A reply to an earlier attempt, or for a duplicate, does not confirm the preceding messages.
   const bool covers = answer.hub_seq != 0 && on_way(answer.seq, answer.attempt) != nullptr;
   if (streams_.learn(entry->message.subject, answer.stream) || !covers) break_chain();
   const size_t last = place_of(answer.seq);

@@ -4,13 +4,13 @@
 // With several messages in flight, a hub may lose one and store later ones, for example during a
 // leader change. Four sending modes, called paces, preserve the order:
 //
-//   single      One message is on its way.
+//   single      One message is in flight.
 //   by_subject  One message of each subject is, which keeps the order of each subject. It takes the place of `single` where
 //               others publish to the hub's stream, too.
 //   batch       The messages of one stream form a fast batch (outbox_batches.h), and streams take turns. A backlog uses this
 //               pace wherever the hub allows it, otherwise `chain` on a standalone server, otherwise `by_subject`.
 //   chain       Each message says which one the hub must have stored last (`Nats-Expected-Last-Msg-Id`). If one is lost, all
-//               behind it are refused, and are sent again from there on. That id is one stream's, so a chain has the
+//               later ones are refused and resent. That id belongs to one stream, so a chain has the
 //               messages of one stream, and streams take turns.
 //
 // Another publisher's message also breaks a chain, and the hub's subscribers then receive the
@@ -22,7 +22,7 @@
 // of them the hub has.
 //
 // A condition stays with a message that the hub passes on to a second stream, which then refuses it. So a window that is not
-// ordered has a fifth pace: many messages are on their way, each without a condition and with an answer of its own.
+// ordered has a fifth pace: many messages are in flight, each without a condition and with its own reply.
 //
 // No I/O. One thread.
 //
@@ -55,7 +55,7 @@ class OutboxWindow {
       waiting,   // to be sent
       sent,      // the hub has not answered
       doubtful,  // it was sent, and it is not known whether the hub has it
-      gone,      // it only keeps its place, until those before it are gone
+      gone,      // a placeholder until all earlier entries are removed
     };
     OutboxMessage message;
     State state = State::waiting;
@@ -64,7 +64,7 @@ class OutboxWindow {
     int64_t added_ns = 0, sent_ns = 0;
     uint64_t hub_from = 0;  // the lowest sequence at which the hub can have stored it; 0: unknown
     bool is_silent = false;
-    bool may_repeat = false;  // the hub may have it, and cannot tell
+    bool may_repeat = false;  // resending it may store a duplicate
   };
   // A hub stream's reply to a message.
   struct Answer {
@@ -106,7 +106,7 @@ class OutboxWindow {
   // Moves the acknowledged message to `out`, with the silent messages that its acknowledgement
   // covers.
   void stored(const Answer& answer, int64_t now_ns, std::vector<OutboxMessage>& out);
-  // Removes a message that was given up or found at the hub. Returns false if it is no longer in
+  // Removes a message that was set aside or found at the hub. Returns false if it is no longer in
   // the window.
   bool take(uint64_t seq, bool is_stored, OutboxMessage& out);
   // The hub has refused it because the last message it had stored was `last_id`. `is_own`: this outbox has made that id.
@@ -122,7 +122,7 @@ class OutboxWindow {
   // Messages can pass again. The time until now does not count as waiting.
   void resume(int64_t now_ns);
 
-  // Oldest first. Doubtful ones are only looked up when nothing is on its way.
+  // Returns the entries, oldest first. Doubtful ones are looked up only while no message is in flight.
   std::vector<const Entry*> all() const;
   bool has_doubts() const { return doubtful_ > 0; }
   size_t on_way() const { return on_way_; }
@@ -132,7 +132,7 @@ class OutboxWindow {
   // Includes entries in the state `gone`.
   size_t count() const { return entries_.size(); }
   size_t bytes() const { return bytes_; }
-  // The same with the entries, their ids and the subjects of their acknowledgements.
+  // bytes() plus the overhead of the entries, their ids and their acknowledgement subjects.
   size_t memory() const { return bytes_ + entries_.size() * (sizeof(Entry) + 192); }
   // Forgets all messages.
   void clear();
@@ -143,7 +143,7 @@ class OutboxWindow {
   static constexpr size_t kMostAhead = 512;
   static constexpr size_t kRemembered = 256;
   static constexpr size_t kLookedAt = 512;  // waiting messages
-  static constexpr size_t kLeastRun = 8;    // messages that the hub stores one behind the other
+  static constexpr size_t kLeastRun = 8;    // messages that the hub stores consecutively
   static constexpr size_t kSilentMost = 31, kSilentBytes = 32u << 10;  // until an answer is due
   // Chains and batches begin at kBacklog messages, or when a message has waited for kWaitNs. With
   // other publishers, chains wait for kWaitBesideOthersNs.
@@ -151,7 +151,7 @@ class OutboxWindow {
   static constexpr int64_t kWaitNs = 250'000'000, kWaitBesideOthersNs = 5'000'000'000;
   static constexpr int64_t kOthersNs = 60'000'000'000;  // after their last sign
 
-  size_t place_of(uint64_t seq) const;  // of the first entry from `seq` on
+  size_t place_of(uint64_t seq) const;  // index of the first entry at or after `seq`
   Entry* on_way(uint64_t seq, uint32_t attempt);
   void leave_state(const Entry& entry);
   void change(Entry& entry, Entry::State state);
@@ -181,11 +181,11 @@ class OutboxWindow {
   Pace pace_ = Pace::single;
   bool catches_up_ = false;  // messages have waited for long, and more have followed since
   int64_t resumed_ns_ = 0, added_ns_ = 0;  // the last calls of resume() and add()
-  // Of a chain or batch:
+  // State of the current chain or batch:
   uint32_t stream_ = 0;
   std::string first_subject_;
-  std::string last_id_;    // of the message that was sent last
-  uint64_t last_seq_ = 0;  // of the same
+  std::string last_id_;    // id of the last message sent
+  uint64_t last_seq_ = 0;  // sequence of that message
   uint64_t turn_end_ = 0;  // the last sequence of its turn; 0: no other stream waits
   bool is_broken_ = false;
   // About other publishers:
@@ -193,11 +193,11 @@ class OutboxWindow {
   int64_t others_ns_ = 0, collided_ns_ = 0;  // when the last sign came; 0: none did
   int64_t short_runs_until_ns_ = 0;          // chains are of no use
   std::deque<std::string> stored_;           // ids that the hub has stored last
-  std::map<uint32_t, uint64_t> hub_seqs_;    // of the last answer, by stream
-  // Messages that the hub has stored since somebody else's last broke a chain, and how many that usually are.
+  std::map<uint32_t, uint64_t> hub_seqs_;    // each stream's last acknowledged sequence
+  // Messages stored since another publisher last broke a chain, and the average of that count.
   size_t run_ = 0, usual_run_ = 256;
   std::unordered_set<std::string>
-      busy_;  // subjects with a message on its way, at the pace by_subject
+      busy_;  // subjects with a message in flight, at the pace by_subject
 };
 
 }  // namespace pipit

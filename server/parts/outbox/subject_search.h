@@ -61,7 +61,7 @@ class SubjectSearch {
   size_t messages_ = 0, round_answers_ = 0;
   uint64_t low_, high_ = 0;  // step 2 has not asked for [low_, high_) yet
   uint64_t width_ = 16;
-  uint64_t own_seq_ = 0;  // of the outbox's newest message so far
+  uint64_t own_seq_ = 0;  // hub sequence of the outbox's newest message found
   uint64_t unmarked_seq_ =
       0;  // of the newest message that may be the outbox's, but had no room for a mark
   bool has_holes_ = false, reads_ids_ = false;

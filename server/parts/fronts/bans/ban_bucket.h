@@ -48,7 +48,7 @@ class BanBucket {
   void create(Answered answered) const;
   // A missing key has the sequence 0, and an empty Ban.
   void get(const BanKey& key, std::function<void(const Result<Stored>&)> answered) const;
-  // Fails by Errc::conflict unless `expected_seq` is the key's sequence.
+  // Fails with Errc::conflict unless `expected_seq` is the key's current sequence.
   void put(const BanEntry& entry, uint64_t expected_seq, Answered answered) const;
   // Removes the value with the sequence `seq`, and no later one.
   void purge(const BanKey& key, uint64_t seq, Answered answered) const;

@@ -150,7 +150,7 @@ void BanReader::on_message(const JsApiClient::Answer& message) {
 
 void BanReader::store(BanEntry entry, uint64_t seq) {
   if (!entries_.contains(entry.key)) {
-    // Only a bucket that somebody else has made can be larger.
+    // Only a bucket that Pipit has not created can exceed this limit.
     if (entries_.size() >= BanBucket::kMaxEntries) return;
     charge_.add(bytes_of_stored(entry.key));
   }

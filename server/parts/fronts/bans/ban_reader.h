@@ -32,7 +32,7 @@ class BanReader {
   struct Events {
     // Entries were put in force, or is_current() has become true.
     std::function<void()> on_progress;
-    // The reader is current, and the hub has said how many entries the bucket has. False: some were lost, so read it again.
+    // Receives the bucket's entry count while the reader is current. Return false to read the bucket again.
     std::function<bool(uint64_t count)> on_count;
   };
 
@@ -85,7 +85,7 @@ class BanReader {
 
   Entries entries_;
   uint64_t version_ = 0;
-  MemoryCharge charge_;  // of entries_
+  MemoryCharge charge_;  // accounts for entries_
   std::vector<BanEntry> unmerged_;
   bool merges_soon_ = false, is_merging_ = false, merges_again_ = false;
 

@@ -50,7 +50,7 @@ void BanUpkeep::plan(int64_t now_ns) {
     if (task == Task::none) ++needed_;
     if (stored.ban.keep_ns > now_ns) next_plan_ns_ = std::min(next_plan_ns_, stored.ban.keep_ns);
   }
-  // These are sent first.
+  // Writes of missing entries are sent before purges.
   const auto plan_if_missing = [&](BanKey key) {
     if (!reader_.entries().contains(key) && task_for(key, *table, now_ns) == Task::write)
       planned_.push_back(std::move(key));

@@ -137,7 +137,7 @@ bool FrontBans::send(uint64_t number, Change& change) {
     at_hub = read->second;
   Ban known = table->find(request.account, key, now_ns).value_or(Ban());
   known.merge(at_hub.ban);
-  // Only the hub can say that the user is not banned, because a ban may be on its way here.
+  // Only the hub can confirm that the user is not banned, because a ban may still be in flight.
   if (request.verb == BanRequest::Verb::unban && known.until_ns <= now_ns && !change.looked_up) {
     look_up(number, change);
     return false;

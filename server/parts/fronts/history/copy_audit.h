@@ -23,13 +23,13 @@ class CopyAudit {
     const CopyState& copy;
     int64_t now_ns = 0;  // as in PieceRules
     bool is_behind = false;
-    bool is_stuck = false;  // it is behind, and has got no message in this round
+    bool is_stuck = false;  // the copy lags, and has received nothing in this round
     bool may_list = false, may_scan = false;
   };
   struct Search {
     enum class Kind : uint8_t { none, list, scan };
     Kind kind = Kind::none;
-    js::store::SequenceRange range = {};  // of a scan
+    js::store::SequenceRange range = {};  // the sequences to scan
   };
 
   void on_tick() { ++ticks_; }  // once a second
@@ -64,7 +64,7 @@ class CopyAudit {
   };
   struct Figures {
     OriginInfo::Counts origin;
-    uint64_t messages = 0, last_seq = 0;  // of the copy
+    uint64_t messages = 0, last_seq = 0;  // the copy's state
     bool operator==(const Figures&) const = default;
   };
 

@@ -16,13 +16,13 @@ struct CopyState {
   uint64_t committed_seq = 0;
   uint64_t messages = 0;  // up to the origin's last sequence
   bool is_complete = false;
-  bool was_updated = false;  // it has followed other settings of the origin until now
+  bool was_updated = false;  // the copy has just adopted changed settings of the origin
   std::optional<js::Resumptions::Unchecked> resumed;
 };
 
 // How a piece of the origin is compared.
 struct PieceRules {
-  uint64_t first_seq_before = 0;  // of the copy, before the hub was asked
+  uint64_t first_seq_before = 0;  // the copy's first sequence before the hub was queried
   uint64_t surplus = 0;           // messages that the copy is known to have too many
   int64_t now_ns = 0;             // Unix time; the copy need not have what has expired by then
   bool compares_times = false;    // this reads the messages of the copy

@@ -1,4 +1,4 @@
-// What a front learns of a stream of its hub: OriginInfo, the answer to STREAM.INFO, and OriginPiece. Pure.
+// Describes a hub's stream to a front-end server: OriginInfo is the parsed STREAM.INFO reply. No I/O.
 #pragma once
 #include <cstddef>
 #include <cstdint>
@@ -28,7 +28,7 @@ struct OriginInfo {
   int64_t created_ns = 0;  // Unix time; 0: the hub has no such stream
   Counts counts;
   SequenceRanges deleted;  // if the request has asked for them
-  size_t bytes = 0;        // of the answer
+  size_t bytes = 0;        // size of the reply
   bool has_leader = true;  // false: the hub's cluster is electing one for the stream
 
   // Passes on the error of `reply`, except that of a missing stream.

@@ -48,7 +48,7 @@ void OriginScan::on_message(const JsApiClient::Answer& message) {
 }
 
 void OriginScan::on_batch(const Result<void>& result) {
-  const Found found = found_;  // it may destroy the scan
+  const Found found = found_;  // copied, because the callback may destroy the scan
   if (!is_at_end_ && !result.ok()) return found(result.error(), true);
   const bool is_drained = !is_at_end_ && reader_->is_at_end();
   if (is_at_end_ || is_drained) reader_->close();

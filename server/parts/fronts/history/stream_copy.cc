@@ -31,7 +31,7 @@ constexpr int64_t kLostRoundNs = 90 * kNsPerSecond;
 constexpr int kAnswersToBelieve = 2;
 // Twice the time for which a mirror waits for its consumer.
 constexpr int64_t kStalledNs = 20 * kNsPerSecond;
-// The copy may expire a message while the hub's answer about it is on its way.
+// The copy may expire a message while the hub's reply about it is in flight.
 constexpr int64_t kExpiryMarginNs = 2 * kNsPerSecond;
 // Pages wait while a copy is made again. So that is done for a small stream, or for a large part of a stream, and takes
 // a small part of the link.
@@ -160,7 +160,7 @@ void StreamCopy::on_origin(OriginInfo origin, int64_t asked_ns) {
   // The origin was deleted, or restored from an older backup.
   const bool has_lost =
       origin.created_ns == 0 ? copy != nullptr : origin.counts.last_seq < round_->before.last_seq;
-  // Without a leader any replica answers, also one that is behind.
+  // Without a leader, any replica may reply, including one that lags.
   doubts_ = has_lost && origin.has_leader ? doubts_ + 1 : 0;
   if (has_lost && doubts_ < kAnswersToBelieve) return end_round({});
   if (!is_same) {
@@ -234,7 +234,7 @@ void StreamCopy::on_settled(const CopyState& copy) {
                                round.origin.may_list_deleted(front_.max_payload()),
                                round.scan_fault.empty()};
   if (!std::exchange(round.has_read_resumptions, true)) round.resumed = copy.resumed;
-  // One that is newer than the hub's answer is left to the next round.
+  // A resumption that is newer than the hub's reply is checked in the next round.
   if (round.resumed && round.resumed->seqs.last <= counts.last_seq && facts.may_scan) {
     const CopyAudit::Search wanted = audit_.next_for_resumption(facts, round.resumed->seqs);
     round.rules.compares_times = wanted.kind != CopyAudit::Search::Kind::none;

@@ -41,7 +41,7 @@ class StreamCopy {
   // Destroying a round cancels its pending callbacks.
   struct Round {
     OriginInfo origin;
-    js::store::CommittedState before;  // of the copy, when the hub was asked
+    js::store::CommittedState before;  // the copy's state when the hub was queried
     int waits = 0;                     // for the copy to reach the origin's end
     int64_t worker_ns = 0;             // since when it waits for the worker; 0: it does not
     std::optional<js::Resumptions::Unchecked> resumed;  // until it is checked

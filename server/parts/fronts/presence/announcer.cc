@@ -33,7 +33,7 @@ void Announcer::announce(const RoomTable::LocalChange& change) {
 }
 
 void Announcer::answer(const PresenceNote& ask) {
-  // One request is always taken, so that a lack of memory only slows the answers down.
+  // An empty queue always accepts a request, so that low memory only delays the replies.
   if (jobs_.size() >= kMaxJobs || (!jobs_.empty() && !owner_->may_grow(kJobBytes))) return;
   jobs_[JobKey(ask.front, ask.subject)] = {.ask = ask.ask};
   resume();

@@ -23,7 +23,7 @@
 
 namespace pipit::presence {
 
-// It owns none of its texts.
+// The string fields are views into the caller's memory.
 struct PresenceNote {
   enum class Kind : uint8_t { change, ask, list, last, done, back, omits };
   // Longer subjects are not shared, because a hub closes a link whose lines or messages are too long.

@@ -24,7 +24,7 @@ class RemoteRooms {
   static constexpr size_t kMaxBytes = size_t{1} << 30;
   using Choice = std::function<bool(std::string_view room, int64_t heard_ns)>;
 
-  // All three outlive it. `charge` has an owner.
+  // The arguments must outlive this object. `charge` must have a memory owner.
   RemoteRooms(RoomTable& table, const Account& account, MemoryCharge& charge)
       : table_(table), account_(account), charge_(charge) {}
   // Removes the users without a grace period.

@@ -208,7 +208,7 @@ SharedPresence::Interests::iterator SharedPresence::remove_interest(Interests::i
   return next;
 }
 
-// It does not ask this front's configuration, because fronts are reloaded one after the other.
+// Ignores the local configuration, because front-end servers are reloaded one at a time.
 bool SharedPresence::wants(std::string_view room) const {
   return proto::find_colliding(interests_, room, [](const auto&) { return true; });
 }

@@ -1,7 +1,7 @@
 // SharedPresence: makes one account's presence the union of that on all its fronts. presence_note.h has the messages.
 //
 // It subscribes to the subjects that have watchers here, and asks each other front for its lists: at first, after a missing
-// number, and after a cut of either line. Until all have answered, the subject is incomplete: see Audience. While the line is
+// number, and after an outage of either link. Until all have answered, the subject is incomplete: see Audience. While the link is
 // not up, every subject is partial, and the users of other fronts leave after their grace.
 //
 // Used on the thread of its front.
@@ -100,7 +100,7 @@ class SharedPresence final : public fronts::Part {
   Announcer announcer_;
   uint64_t own_listener_ = 0, common_listener_ = 0;
   Interests interests_;
-  size_t unwatched_ = 0;  // of interests_
+  size_t unwatched_ = 0;  // entries of interests_ without watchers
   Peers peers_;           // empty unless knows_others_
   bool knows_others_ = false;
   uint64_t last_ask_ = 0;

@@ -184,7 +184,7 @@ void HubRemote::advise_timeout() {
 // A distant hub may time out before the reply to its INFO arrives. An early CONNECT sends the
 // password in plaintext, so it is used only if this hub did not require TLS before.
 bool HubRemote::early_hello(const Settings& settings, const LeafUrl& url, std::string& connect) {
-  if (compression_ == Compression::used) return false;  // it cannot begin after the CONNECT
+  if (compression_ == Compression::used) return false;  // compression must precede CONNECT
   if (!slow_plain_.contains(url.shown()) || !may_say_early(url)) return false;
   Dialed hub;
   hub.url = url;

@@ -93,10 +93,10 @@ class HubRemote : public std::enable_shared_from_this<HubRemote> {
   std::atomic<Compression> compression_{Compression::unused};
   // Used only on the reactor:
   int64_t max_payload_ = 0;   // see OutboundLeafLink::Events
-  bool was_lowered_ = false;  // by the present link
+  bool was_lowered_ = false;  // the current link has lowered max_payload_
   bool joined_ = false;       // the hub has accepted the present link
   // Used only on the dialing thread:
-  size_t turn_ = 0;  // of the next url
+  size_t turn_ = 0;  // selects the next URL
   Random random_;
   bool warned_of_common_name_ = false;
   std::set<std::string> slow_plain_;  // hubs that are far away and do not ask for TLS

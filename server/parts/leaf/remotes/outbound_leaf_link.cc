@@ -13,7 +13,7 @@
 namespace pipit {
 namespace {
 
-// The hub checks the login meanwhile, and the line may be slow.
+// Covers the hub's authentication and the latency of a slow link.
 constexpr int64_t kJoinTimeoutNs = 10 * kNsPerSecond;
 // A link that ends sooner has not met a time limit of the hub.
 constexpr int64_t kLongLoginNs = 100 * kNsPerMs;
