@@ -18,7 +18,7 @@ JetStream::JetStream(std::unique_ptr<Storage> storage)
 
 JetStream::~JetStream() {
   begin_stop();
-  storage_->end_thread();  // which reports to managers
+  storage_->end_thread();  // it calls the managers, so it ends first
 }
 
 bool JetStream::claim(const std::string& account) {

@@ -23,7 +23,7 @@ namespace pipit::js {
 
 class JetStream {
  public:
-  // Opens the store. `settings` without an account.
+  // Opens the store. `settings` are server-wide, and name no account.
   static Result<std::unique_ptr<JetStream>> open(Settings settings);
   ~JetStream();
 
@@ -42,12 +42,12 @@ class JetStream {
   // [any thread] Runs `task` on a thread that may wait for reactors, unless JetStream stops first.
   void later(std::function<void()> task);
 
-  // [any thread] The reactors run: requests of the API are executed from now on.
+  // [any thread] Call it once the reactors run, to start executing API requests.
   void started();
   // [any thread] Stops accepting work, and ends all threads except the store's.
   void begin_stop();
 
-  // [any thread] Limits of accounts may have changed.
+  // [any thread] Applies the current limits of all accounts.
   void take_limits();
 
   // [a reactor's thread, that of later(), or before reactors run] Each Manager is valid until the running task ends.
@@ -90,7 +90,7 @@ class JetStream {
   std::map<std::string, std::weak_ptr<PublishResults>> publish_results_;
   struct Retired {
     Shared manager;
-    bool is_unused = false;  // else tasks of reactors may refer to it
+    bool is_unused = false;  // true once no reactor task can refer to it
   };
   std::vector<Retired> retired_;
   bool changes_began_ = false, stops_ = false;

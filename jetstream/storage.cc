@@ -36,7 +36,7 @@ Result<void> Storage::open_store() {
   PIPIT_TRY(open_vfs());
   store::FileStoreOptions options;
   options.memory = settings_.memory;
-  // A limit that was left to the server follows the disk, and so do the segments.
+  // A default limit follows the disk's free space, and so does the segment size.
   if (!settings_.disk) options.disk_limit = &settings_.max->file;
   // Without a disk, a scratch file would only take more memory.
   if (settings_.folder == kNoDisk) options.build_bytes = ~size_t{0};

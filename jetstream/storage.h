@@ -62,11 +62,11 @@ class Storage final : public store::StoreListener {
 
   // The folder of the store's files, by Settings::folder.
   static std::string store_folder(const std::string& folder) { return folder + "/pipit"; }
-  // `settings` without an account. On failure nothing is left behind but what the store has recovered.
+  // `settings` name no account. A failure leaves nothing behind except the store's recovery.
   static Result<std::unique_ptr<Storage>> open(Settings settings);
   ~Storage() override;
 
-  // Constant; limits that were left to the server are filled in.
+  // The constant settings, with defaults filled in for the limits that were not configured.
   const Settings& settings() const { return settings_; }
   JsClock& clock() { return clock_; }
   Stores& stores() { return *stores_; }
@@ -96,7 +96,7 @@ class Storage final : public store::StoreListener {
   const store::CommitCounts& commit_counts() const { return file_->counts(); }
   // [any thread that may wait for the disk] The size of all files of the store, as measured recently.
   uint64_t folder_bytes() const;
-  // [the same] Names the files that a start has set aside, and that still wait for a repair. Empty: there are none.
+  // [any thread that may block] Names the files that a start has set aside for a repair; empty if there are none.
   std::string files_set_aside() const;
   std::string repair_command() const;
   uint64_t lost_messages() const;  // lost to corruption, in all existing streams

@@ -216,7 +216,7 @@ std::optional<ApiError> ConsumerApi::create(ConsumerChange& change, ConsumerConf
     return update(change, std::move(config));
   }
   if (request.action == ConsumerAction::update) return api_error(JsErr::consumer_does_not_exist);
-  // MQTT reads its sessions with such a consumer. Without them no device could connect and acknowledge.
+  // MQTT loads its sessions with such a consumer, so the memory limit must not refuse it.
   const bool is_own_reader = by_server && !config.is_durable();
   if (auto full = check_room(context, *stream, config)) return full;
   if (auto fault = check_workqueue(*stream, config)) return fault;
@@ -362,7 +362,7 @@ std::optional<ApiError> ConsumerApi::reset(ConsumerChange& change, uint64_t& seq
 }
 
 std::optional<ApiError> ConsumerApi::replay(ConsumerChange& change, ReplayOrder& order) {
-  homes_.catch_up(change.stream->name());  // with the acknowledgements that were sent before
+  homes_.catch_up(change.stream->name());  // apply the earlier acknowledgements first
   const auto shared = std::make_shared<ReplayOrder>(std::move(order));
   if (auto failed = apply(change, [consumer = change.before, shared](Consumers& consumers) {
         return consumers.replay(consumer->name(), *shared);

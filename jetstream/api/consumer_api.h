@@ -43,7 +43,7 @@ struct ConsumerChange {
 
   SetupRef stream;
   ConsumerRef before;        // null for a creation
-  ConsumerState state;       // after the change; only a creation and a reset fill in the figures
+  ConsumerState state;       // after the change; only a creation or reset sets its counters
   store::Ticket ticket = 0;  // 0: nothing was written
   Awaited::Signal
       swept;  // set when the backlog that the change has released is gone; null: it has released none
@@ -85,9 +85,9 @@ class ConsumerApi {
   void purged(const SetupRef& stream, const std::string& pattern, uint64_t committed_seq);
   std::optional<ApiError> unpin(const SetupRef& stream, const ConsumerRef& consumer,
                                 const std::string& group);
-  // Counts committed messages only. False: the consumer has gone.
+  // Reads a consumer's state, counting only committed messages. False if it no longer exists.
   bool look(const SetupRef& stream, const ConsumerRef& consumer, ConsumerState& out);
-  // [the reactor of `there`] The same without a wait. False also if the request would have to wait for anything.
+  // [the reactor of `there`] Like look(), but also returns false if the request would have to wait.
   bool look_now(Stream& there, const StreamSetup& stream, const ConsumerRef& consumer,
                 ConsumerState& out) const;
   // Consumers by stream name, each list sorted by consumer name.
@@ -104,7 +104,7 @@ class ConsumerApi {
   // Restarts delivery at `seq`. If `seq` is 0, it restarts after the ack floor, and sets `seq` to
   // that position.
   std::optional<ApiError> reset(ConsumerChange& change, uint64_t& seq);
-  // Updates the figures of `order`.
+  // Redelivers the dead letters of `order`, and updates its counts.
   std::optional<ApiError> replay(ConsumerChange& change, ReplayOrder& order);
   // An empty `until` ends the pause.
   std::optional<ApiError> pause(ConsumerChange& change, std::optional<proto::Timestamp> until);

@@ -12,7 +12,7 @@ namespace pipit::js {
 
 enum class WithConfig : bool { no, yes };
 
-// The members of a ConsumerInfo.
+// Writes the fields of a ConsumerInfo.
 void write_consumer(proto::JsonWriter& json, const Settings& settings, const StreamSetup& stream,
                     const ConsumerState& state, int64_t now_ns, WithServer server = WithServer::yes,
                     WithConfig config = WithConfig::yes);

@@ -59,7 +59,7 @@ Result<uint64_t> count_pending(const StreamSetup& stream, const ConsumerReport& 
   return report.lasts + counted.value().messages;
 }
 
-// Waits for the reactors and for the disk once.
+// Waits once for the reactors, and once for the commit of all these streams.
 void ConsumerApi::settle_all(const std::vector<SetupRef>& streams) {
   homes_.catch_up();
   commits_.begin();

@@ -18,7 +18,7 @@ class Requester : public std::enable_shared_from_this<Requester> {
   using Tell = std::function<void(const std::string& client)>;
 
   explicit Requester(const HostMessage& request) : from_(request.from), headers_(request.headers) {}
-  // Asks the host, unless that was done before.
+  // Asks the host to describe the sender, at most once.
   void look_up(Host& host);
   // Calls look_up(), and passes the result of Host::describe() to `tell`, now or later.
   void when_known(Host& host, Tell tell);

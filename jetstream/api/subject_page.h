@@ -12,13 +12,13 @@
 namespace pipit::js {
 
 struct SubjectPage {
-  using Subject = std::pair<std::string, uint64_t>;  // and how many messages it has
+  using Subject = std::pair<std::string, uint64_t>;  // with its message count
   using Visit = std::function<void(std::string_view subject, uint64_t messages)>;
   // Visits each subject once, in any order.
   using List = std::function<Result<void>(const Visit&)>;
 
   std::vector<Subject> subjects;
-  uint64_t total = 0;     // of all pages
+  uint64_t total = 0;     // the number of subjects on all pages
   bool is_short = false;  // more were asked for and exist, but did not fit
 };
 

@@ -17,7 +17,7 @@ struct EntryHead {
   std::string name;
   int64_t time_ns = 0;
   uint64_t seq = 0;
-  uint64_t header_size = 0, payload_size = 0;  // of the body, which has both
+  uint64_t header_size = 0, payload_size = 0;  // the two parts of the body
   uint64_t body_size() const { return header_size + payload_size; }
 };
 

@@ -79,7 +79,7 @@ Result<void> S2Decoder::read_body(std::string_view body, std::string& out) {
       return archive_fault("the data is not compressed with S2 or Snappy");
     begun_ = true;
   }
-  // Others are padding, or an index for readers that seek.
+  // Other chunk types are padding, or an index for readers that seek.
   if (kind_ != kCompressed && kind_ != kPlain) return {};
   const std::string_view content = body.substr(kChecksum);
   if (kind_ == kPlain) {

@@ -16,7 +16,7 @@ inline constexpr size_t kS2ChunkMax = 4u << 20;
 // The first chunk of a stream.
 inline constexpr std::string_view kS2Begin("\xff\x06\x00\x00S2sTwO", 10);
 
-// Appends a chunk that holds `bytes`, at most kS2ChunkMax. They stay as they are without `compress`, or if that saves little.
+// Appends a chunk with `bytes` (at most kS2ChunkMax). It is uncompressed without `compress`, or if compression saves little.
 void append_s2_chunk(std::string_view bytes, bool compress, std::string& out);
 
 // Decodes the chunks of a stream in their order. Errors are Errc::invalid_argument.
@@ -27,7 +27,7 @@ class S2Decoder {
   // Reads the head of the next chunk, and returns the size of the body that follows it. `most`: the uncompressed bytes
   // that the chunk may hold, at most kS2ChunkMax.
   Result<size_t> read_head(std::string_view head, size_t most);
-  // Replaces `out` by what that body holds, which may be nothing. After an error `out` is empty.
+  // Decodes that body into `out`, which may become empty. After an error `out` is empty.
   Result<void> read_body(std::string_view body, std::string& out);
 
  private:
@@ -67,7 +67,7 @@ class S2Reader final : public ByteSource {
 
   ByteSource& from_;
   std::string chunk_, bytes_;
-  size_t at_ = 0;  // of bytes_
+  size_t at_ = 0;  // the read position in bytes_
   S2Decoder decoder_;
 };
 

@@ -36,7 +36,7 @@ void read_set(NumberReader& numbers, BlockIndex& block) {
       for (uint64_t bit = 0; bit < 64 && bits >> bit != 0; ++bit)
         if ((bits >> bit & 1) != 0) add_deleted(block, base + word * 64 + bit);
     }
-    (void)numbers.fixed(2);  // its height
+    (void)numbers.fixed(2);  // the node's height
   }
   std::sort(block.deleted.begin(), block.deleted.end());
 }
@@ -47,7 +47,7 @@ void skip_subjects(NumberReader& numbers, uint64_t version) {
     if (size == 0) continue;
     (void)numbers.take(to_size(size));
     const uint64_t messages = numbers.varint();
-    (void)numbers.varint();  // its first block
+    (void)numbers.varint();  // the subject's first block
     if (messages > 1 || version >= 4) (void)numbers.varint();
   }
 }
@@ -96,7 +96,7 @@ Result<std::vector<BlockIndex>> read_stream_index(std::string_view bytes, std::s
   std::vector<BlockIndex> blocks;
   for (uint64_t left = numbers.varint(); left > 0 && numbers.ok(); --left) {
     BlockIndex& block = blocks.emplace_back();
-    (void)numbers.varint();  // its number
+    (void)numbers.varint();  // the block's number
     (void)numbers.varint();  // bytes
     block.first_seq = numbers.varint();
     (void)numbers.varint();

@@ -25,7 +25,7 @@ struct AcceptedMessage {
 
 struct PublishResult {
   enum class Kind : uint8_t {
-    unknown,  // there is no decision to report, but the message is still on its way to the subscriber
+    unknown,  // no decision to report, but the subscriber will still receive the message
     postponed,  // the stream waits for a read or for the rest of a batch; another result follows
     accepted,
     declined,  // rejected, or a duplicate

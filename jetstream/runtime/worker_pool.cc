@@ -120,7 +120,7 @@ void WorkerPool::run() {
     job.woken_ = false;
     const std::string complaint = ready_.empty() ? std::string() : call_another();
     if (timers_.next_ns() != 0)
-      changed_.notify_one();  // another thread has to look at the time now
+      changed_.notify_one();  // another thread has to watch the timers
     lock.unlock();
     if (!complaint.empty()) complain_(complaint);
     const Next next = job.step_();

@@ -51,7 +51,7 @@ class WorkerPool {
     std::atomic<WorkerPool*> pool_{nullptr};
     // Guarded by the pool's mutex:
     State state_ = State::idle;
-    bool woken_ = false;  // while it was running
+    bool woken_ = false;  // wake() was called during its step
     bool ended_ = false;
     int64_t due_ns_ = 0;
   };

@@ -17,7 +17,7 @@ namespace pipit::js {
 namespace {
 
 constexpr std::string_view kBackfillKind = "backfill";
-// The subjects of the marks. An entry has the subject of its message, which contains no blank.
+// The subjects of the marks. They contain a space, so no message's subject can equal them.
 constexpr std::string_view kTtlMark = "find ttls", kScheduleMark = "find schedules";
 // The retry delay for work that the store has refused, or has not committed yet.
 constexpr int64_t kBackfillRestNs = 100'000'000;
@@ -163,7 +163,7 @@ int64_t Backfill::scan(const SetupRef& setup, int64_t now_ns, Schedules& schedul
   return 0;
 }
 
-// False: the store has refused.
+// Returns false if the store has rejected the write.
 bool Backfill::apply_ttl(const StreamSetup& setup, const store::StoredMessage& message,
                          int64_t now_ns, const Expiry::Append& append) const {
   const int64_t ttl_ns =

@@ -22,7 +22,7 @@ class Backfill {
  public:
   // [worker] Stores the marks for what `config` enables. Call it before the update is stored.
   static Result<void> request(const StreamSetup& old, const StreamConfig& config);
-  // The internal stream; 0: no update has requested a backfill.
+  // Returns the internal stream with the marks, or 0 if no update has requested a backfill.
   static store::StreamId find(const StreamSetup& setup);
 
   explicit Backfill(Shard& shard) : shard_(shard) {}
@@ -61,11 +61,11 @@ class Backfill {
   store::StreamId entries_ = 0;
   Marks marks_;
   uint64_t from_ = 1, through_ = 0;  // the sequences that are still to be read
-  uint64_t failures_ = 0;            // of the store, when the scan began
+  uint64_t failures_ = 0;            // the store's failure count at the scan's start
   std::shared_ptr<Piece> piece_;     // is being read, or waits for run()
   int64_t next_ns_ = 0;
   bool has_schedules_ = false;
-  bool knows_marks_ = true;  // false: the disk has failed when look_again() asked for them
+  bool knows_marks_ = true;  // false if look_again() could not read the marks
 };
 
 }  // namespace pipit::js

@@ -44,7 +44,7 @@ bool is_foreign(const Consumer& consumer, const HostMessage& message) {
   return !message.headers.empty() && !consumer.setup().may_be_used_by(message.headers);
 }
 
-// The headers of the answer; empty: the consumer gets the request.
+// Returns the status headers that reject a pull request, or an empty view to accept it.
 std::string_view refusal_of_pull(const Consumer& consumer, const HostMessage& message) {
   if (is_foreign(consumer, message)) return kForeignStatus;
   if (message.headers.empty() || consumer.setup().rules().is_push()) return {};
@@ -528,7 +528,7 @@ bool Consumers::receive(const HostMessage& message) {
     if (!refusal.empty()) {
       if (!message.reply.empty()) publish({message.reply, {}, refusal, {}});
     } else if (stream_.defers()) {
-      stream_.defer(message, pull, false);  // it has to find what was published before it
+      stream_.defer(message, pull, false);  // it must see all earlier publishes
     } else {
       one->pull(message.reply, message.payload, message.headers, message.literal_inbox);
     }
@@ -685,7 +685,7 @@ bool Consumers::run() {
   if (lost) {
     for (const auto& [name, each] : all_) {
       (void)save(*each, Consumer::Save::all);
-      // The store may have taken back the deletions of finished messages, too.
+      // The store may also have rolled back the deletions of acknowledged messages.
       if (!keeps_all()) done({1, each->stats().next_seq - 1});
     }
   }
@@ -696,7 +696,7 @@ bool Consumers::run() {
   recent_.forget();
   if (want_new()) {
     stream_.expect_messages();
-    // Committed meanwhile, by another thread: there is no ticket left to wait for.
+    // Another thread may have committed meanwhile, which leaves no ticket to wait for.
     if (stream_.readable() != readable) arrived();
   }
   return cleans || !awake_.empty() || has_arrived_;

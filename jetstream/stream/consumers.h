@@ -79,7 +79,7 @@ class Consumers final : public Receiver, public Consumer::World {
   void have_gone();
   // A client has deleted this message.
   void deleted(uint64_t seq);
-  // A purge took some messages: all before `below`, and all before `matching_below` that match `pattern`.
+  // A purge has deleted all messages before `below`, and those before `matching_below` that match `pattern`.
   void purged(uint64_t below, std::string_view pattern = {}, uint64_t matching_below = 0);
   // Calls `then` when the messages that were acknowledged so far have been examined and deleted. Of a large backlog it awaits
   // only the next part.
@@ -92,7 +92,7 @@ class Consumers final : public Receiver, public Consumer::World {
   std::optional<std::string> state_of(std::string_view name);
   std::optional<ConsumerReport> report(std::string_view name);
   std::optional<ConsumerStats> stats(std::string_view name) const;
-  // Does anybody listen to the deliver subject of a push consumer?
+  // True if the deliver subject of a push consumer has a subscriber.
   bool is_bound(const ConsumerRules& push) override;
 
   bool receive(const HostMessage& message) override;
@@ -200,8 +200,8 @@ class Consumers final : public Receiver, public Consumer::World {
   std::set<Consumer*> held_;          // they wait for begin()
   std::set<Consumer*> hungry_;        // they wait for new messages
   std::vector<Consumer*> selective_;  // they wait for new messages that their filters take
-  uint64_t examined_ = 0;             // up to this sequence, these were offered all they take
-  bool has_arrived_ = false;          // messages have come that were not examined
+  uint64_t examined_ = 0;             // selective_ has been offered all matches up to here
+  bool has_arrived_ = false;          // new messages have not been examined yet
   FilterIndex<Consumer> filters_;
   // For these consumers, `filters_` has these patterns in place of their stored filters.
   std::map<const Consumer*, std::shared_ptr<NarrowedPatterns>> narrowed_;
@@ -231,7 +231,7 @@ class Consumers final : public Receiver, public Consumer::World {
       true;  // false after a summary, or if the notes have a consumer that could not be read
   bool is_unread_ = false;  // the stored consumers are not known yet
   Instant retry_at_;        // when to retry after a disk error
-  uint8_t far_reads_ = 0;   // of clean_up(), on another thread
+  uint8_t far_reads_ = 0;   // clean_up() reads in progress on another thread
 };
 
 }  // namespace pipit::js

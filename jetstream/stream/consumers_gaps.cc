@@ -74,7 +74,7 @@ void Consumers::look_for_gaps() {
   gaps_.began_at = now();
   shard_.reader().read(shard_.home(), [&shard = shard_, stream = stream_.setup_ref(), from] {
     std::vector<uint64_t> there;
-    uint64_t through = 0;  // 0: it could not be found out
+    uint64_t through = 0;  // 0: the search has failed
     const auto state = stream->store->committed(stream->id);
     if (auto listed = stream->store->list(stream->id, {}, from, kSearchedAtOnce); state && listed) {
       there = std::move(listed).value();
@@ -88,7 +88,7 @@ void Consumers::look_for_gaps() {
 }
 
 void Consumers::found_gaps(uint64_t from, uint64_t through, const std::vector<uint64_t>& there) {
-  constexpr int64_t kRestTimes = 20;  // most of the time is for other work
+  constexpr int64_t kRestTimes = 20;  // leaves most of the time for other work
   const Instant now = this->now();
   gaps_.next_at = now + kRestTimes * (now - std::exchange(gaps_.began_at, {})) + 1;
   gaps_.from = through < from ? 0 : through + 1;

@@ -102,7 +102,7 @@ void Consumers::find_receiver(Consumer& consumer, bool is_deleted) {
   if (consumer.set_receivers(std::move(streams))) wake(consumer);
 }
 
-// The notes precede the deletion of a receiver in the store's log, so no start finds a consumer that does not expect one.
+// The notes precede a dead-letter stream's deletion in the log, so recovered consumers still expect that stream.
 void Consumers::find_receivers(bool is_deleted) {
   for (const auto& [name, consumer] : all_) {
     find_receiver(*consumer, is_deleted);
@@ -131,7 +131,7 @@ void Consumers::read_far(Consumer& consumer, const FarRead& read) {
 void Consumers::send_letters(Consumer& consumer, store::Ticket ticket,
                              const LetterOrderRef& order) {
   const std::weak_ptr<Consumer> who = order->is_abandoned ? nullptr : all_.at(consumer.name());
-  // A note means nothing if one before it has failed.
+  // A note is invalid if an earlier one has failed.
   shard_.when_settled(AckWhen::durable, ticket,
                       [&shard = shard_, origin = stream_.setup_ref(), who, order, ticket,
                        failures = shard_.known_failures()] {

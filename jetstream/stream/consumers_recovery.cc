@@ -101,7 +101,7 @@ void Consumers::take_recovered(Recovered& recovered) {
   uint64_t farthest = 0;
   uint64_t needed_from = UINT64_MAX;  // one consumer waits for all messages from here on
   for (ConsumerLog::Remembered& each : recovered.all) {
-    // Damage may have taken the end of the stream.
+    // Corruption may have destroyed the end of the stream.
     if (state && each.state.delivered().consumer > 0) each.state.roll_back(state.value().last_seq);
     if (first_seq > 0) each.state.forget({0, first_seq - 1});
     // If the clock was set back since the last run, waits continue from the latest note.

@@ -20,7 +20,7 @@ bool is_key_marker(const Publish& publish) {
 }  // namespace
 
 bool is_deletion_beyond_limits(const StreamSetup& stream, const Publish& publish) {
-  // Only where publishers may remove messages anyway.
+  // The exemption applies only to streams whose publishers may remove messages anyway.
   if (publish.headers.empty() || !stream.config.allow_rollup || stream.config.deny_purge)
     return false;
   const bool marker = is_key_marker(publish);

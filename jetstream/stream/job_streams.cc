@@ -6,7 +6,7 @@
 namespace pipit::js {
 namespace {
 
-// Logs if the receiver can never take the letters of the stream `name`, and that stream is open.
+// Logs a warning if the open stream `name` can never store dead letters in `receiver`.
 void check_pair(Homes& homes, const SetupRef& receiver, const std::string& name) {
   homes.run(homes.of(name), [receiver, name](Shard& shard) {
     const Stream* const origin = shard.find(name);

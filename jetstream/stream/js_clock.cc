@@ -35,7 +35,7 @@ int64_t JsClock::look() {
   if (step > -kSmallestStepNs && step < kSmallestStepNs) {
     ahead = left_ahead(ahead, now, since);
   } else {
-    // What this clock would say if nobody had set the system's.
+    // The time that this clock would show without the system clock's step.
     const int64_t before = now - step + ahead;
     ahead = may_be_ahead(before - now, now) ? before - now : 0;
     const int64_t jump = now + ahead - before;

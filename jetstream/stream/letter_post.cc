@@ -33,7 +33,7 @@ bool is_letter_header(std::string_view line) {
          proto::lowered(letter::kPrefix);
 }
 
-// The block is built anew, because a client may have sent anything.
+// Rebuilds the header block, because the client's block may be malformed.
 std::string without_lines(std::string_view block, bool (*is_dropped)(std::string_view line)) {
   std::string kept = "NATS/1.0\r\n";
   for (proto::LenientHeaders lines(block); lines.next();)
@@ -41,14 +41,14 @@ std::string without_lines(std::string_view block, bool (*is_dropped)(std::string
   return kept.append(proto::kHeaderEnd);
 }
 
-// The headers of a job, without those that instruct JetStream and those of an earlier letter.
+// Returns a job's headers, without JetStream instructions and earlier dead-letter headers.
 std::string own_headers_of(std::string_view block) {
   return without_lines(block, [](std::string_view line) {
     return is_letter_header(line) || PublishHeaders('\n' + std::string(line)).any();
   });
 }
 
-// `job` is the old letter if the job was replayed.
+// If the job was replayed, `job` is its previous dead letter.
 std::string letter_headers(const StreamSetup& origin, const ConsumerSetup& consumer,
                            const LetterOrder::Item& item, const std::string& id,
                            const store::StoredMessage& job) {
@@ -77,7 +77,7 @@ bool keeps_letters(const StreamSetup& home) {
   return home.config.deny_delete || home.config.sealed;
 }
 
-// Writes the letter of one job into `item`, or finds out that it needs none.
+// Writes one job's dead letter into `item`, or determines that it needs none.
 Result<void> write_letter(const StreamSetup& origin, const LetterOrder& order, JsClock& clock,
                           LetterOrder::Item& item) {
   const StreamSetup& receiver = *order.receiver;
@@ -93,7 +93,7 @@ Result<void> write_letter(const StreamSetup& origin, const LetterOrder& order, J
   auto died_ns = static_cast<int64_t>(death.number);
   if (const auto state = receiver.store->state(receiver.id); state && state.value().last_ts_ns != 0)
     died_ns = std::min(died_ns, state.value().last_ts_ns);
-  // If the clock was then set forward again, the receiver's last message does not show that any more.
+  // If the clock was then set forward again, the last dead letter no longer reveals that.
   const int64_t since_ns =
       std::min(died_ns - kLetterIdLifeNs, clock.earliest(clock.wall_ns(), kLetterIdLifeNs));
   const auto known = receiver.store->find_id(receiver.id, key, since_ns);
@@ -105,7 +105,7 @@ Result<void> write_letter(const StreamSetup& origin, const LetterOrder& order, J
   const StreamSetup& home = order.old_home ? *order.old_home : origin;
   auto job = home.store->read(home.id, order.old_home ? item.old_letter : death.seq);
   if (job.has_failed()) return job.error();
-  // An old letter that cannot be deleted stays the only one of its job.
+  // If the previous dead letter cannot be deleted, the job gets no second one.
   if (job.is_gone() || (order.old_home && keeps_letters(home))) {
     item.fate = Fate::gone;
     return {};
@@ -116,7 +116,7 @@ Result<void> write_letter(const StreamSetup& origin, const LetterOrder& order, J
     return {};
   }
   item.old_bytes = job.value().headers.size();
-  // A number can come again after a restart with a clock that was set back.
+  // The number alone can repeat after a restart with a clock that was set back.
   job.value().headers = letter_headers(origin, *order.consumer, item,
                                        id + '.' + std::to_string(death.seq), job.value());
   item.letter = std::move(job).value();
@@ -225,7 +225,7 @@ void Stream::store_letters(const LetterOrderRef& order, const std::function<void
       appended.push_back(&item);
     }
   }
-  // If failed jobs fill the store, only a replay can make room. So an empty receiver takes one letter beyond the store's limit.
+  // If failed jobs fill the store, only a replay frees space. So an empty dead-letter stream accepts one message beyond the limit.
   if (!group.empty() && order->frees_room && state && state.value().messages == 0) {
     Publish& first = publishes.front();
     if (find_full(first) &&

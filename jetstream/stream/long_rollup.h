@@ -20,7 +20,7 @@ struct LongRollup {
         place(stored_at) {}
 
   KeptMessage message;
-  std::string pattern;  // of the subjects that it replaces
+  std::string pattern;  // matches the subjects that the rollup replaces
   uint64_t seq;
   store::Ticket uncommitted;  // the ticket of the message; 0 once that is safe or has failed
   StoredPlace place;

@@ -15,7 +15,7 @@ class PublishLookups {
   PublishLookups(const StreamSetup& stream, store::Patience patience)
       : store_(*stream.store), id_(stream.id), waits_(patience == store::Patience::wait) {}
 
-  // These two return a sequence; 0: there is none, or it is not known.
+  // These two lookups return a sequence, or 0 if there is none or it is unknown.
   uint64_t last_of(const store::SubjectFilter& filter) {
     if (!waits_) return sequence(store_.find_last_match_now(id_, filter));
     // The store remembers the result of a long search. The second call reads what a later one needs to confirm it.
@@ -62,7 +62,7 @@ bool look_up_for_publish(const StreamSetup& stream, const HostMessage& message, 
     lookups.last_of(filter_of(other.empty() ? subject : other));
   }
   if (stream.memory_store != nullptr) return lookups.were_quick();
-  // The original of a duplicate confirms its sender.
+  // The duplicate check reads the original message to confirm its sender.
   if (const std::string_view id = asks[PublishHeader::msg_id]; !id.empty())
     lookups.read(lookups.with_id(id_key(message.headers, id, key),
                                  now_ns - stream.config.duplicate_window_ns));

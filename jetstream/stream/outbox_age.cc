@@ -96,7 +96,7 @@ bool OutboxAge::save(const StreamSetup& setup) {
   if (!has_changed_ || setup.internal == nullptr) return true;
   if (const auto state = setup.store->state(setup.id)) fit_shifts(shifts_, state.value());
   store::StreamSettings settings;
-  settings.max_msgs = 2;  // a power cut may take the newest note, and keep the removal behind it
+  settings.max_msgs = 2;  // a power failure may lose the newest note but keep its eviction
   store::StreamId notes = 0;
   if (!setup.internal->open(setup.id, kStepsKind, std::move(settings), notes)) return false;
   std::string text;

@@ -33,7 +33,7 @@ class OutboxAge {
 
   // The date, after all steps up to it were noted. Each new message needs it as its timestamp.
   int64_t date_ns(const StreamSetup& setup);
-  // For the oldest messages of the stream.
+  // Returns the timestamp correction for the stream's oldest messages.
   Expiry::Shift shift(const StreamSetup& setup) const;
   // Writes the steps unless the store has them. False: the store has refused, so call it again later.
   bool save(const StreamSetup& setup);

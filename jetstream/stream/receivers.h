@@ -27,17 +27,17 @@ class Receivers {
   Origins put(const SetupRef& stream);
   Origins remove(std::string_view name);
   DeadLetterStreams find(const StreamSetup& stream, const ConsumerSetup& consumer) const;
-  // The receivers that list this stream, or one of its consumers.
+  // Returns the dead-letter streams that list this stream, or one of its consumers.
   std::vector<SetupRef> of(const std::string& origin) const;
 
  private:
-  // These two need the lock.
+  // Call these two functions with the lock held.
   std::string conflict_of(const StreamConfig& config) const;
   Origins erase(std::string_view name);
 
   mutable std::mutex mutex_;
   std::map<std::string, SetupRef, std::less<>> by_entry_;
-  std::map<std::string, Origins, std::less<>> origins_;  // by the name of the receiver
+  std::map<std::string, Origins, std::less<>> origins_;  // by dead-letter stream
 };
 
 }  // namespace pipit::js

@@ -18,7 +18,7 @@ namespace {
 
 // The kind of the internal stream, and the subject of its notes.
 constexpr std::string_view kRollupsKind = "rollups";
-// The notes of this span are removed together.
+// Notes are removed in batches, at this interval.
 constexpr int64_t kKeepNotesNs = 100'000'000;
 constexpr int64_t kFinishAgainNs = 1'000'000'000;
 
@@ -89,7 +89,7 @@ bool RollupNotes::has_work(const StreamSetup& setup, const Publish& publish, boo
 
 Result<void> RollupNotes::write(const StreamSetup& setup, store::SequenceRange seqs) {
   store::StreamSettings settings;
-  settings.async = true;  // the message that follows gets the sync
+  settings.async = true;  // the following message's fsync covers it
   store::StreamId notes = 0;
   PIPIT_TRY(setup.internal->open(setup.id, kRollupsKind, std::move(settings), notes));
   std::string text;
@@ -157,7 +157,7 @@ void RollupNotes::tend(const SetupRef& setup, Instant now) {
       if (Stream* const there = shard_.find_same(*setup)) there->rolled_up();
     };
   };
-  // Reads know only what is committed.
+  // Reads see only committed messages, so wait for the commit first.
   const auto state = setup->store->state_now(setup->id);
   shard_.when_settled(setup->ack_when, state ? state.value().ticket : 0,
                       [&shard = shard_, finish] { shard.reader().read(shard.home(), finish); });

@@ -31,12 +31,12 @@ class RollupNotes {
   // Call it right before appending messages that need a note at these sequences. After an error, do
   // not append them.
   Result<void> write(const StreamSetup& setup, store::SequenceRange seqs);
-  // Call it with the result of each step that deletes for such a message. True: it has worked.
+  // Call it with the result of each deletion step for such a message. Returns true on success.
   bool count(const Result<store::Receipt>& deleted);
 
-  // [start] Finishes what a crash has left, and waits for the disk to do so.
+  // [start] Finishes the rollups that a crash has interrupted. It may block on the disk.
   void open(const StreamSetup& setup);
-  // After a failure of the store, which may have taken deletions back.
+  // Call it after a store failure, which may have rolled back deletions.
   void look_again(const StreamSetup& setup);
   // While this is true, no message may expire and no schedule may run: a value that was replaced would count again.
   bool has_unfinished() const { return unfinished_ != nullptr; }

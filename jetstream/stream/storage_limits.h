@@ -24,7 +24,7 @@ inline Error limit_error(JsErr full) {
 // True if `bytes` more in `messages` more would exceed a limit that refuses publishes: the server's, the account's, or
 // the stream's own with `discard: new`.
 bool exceeds_a_limit(const StreamSetup& stream, uint64_t messages, uint64_t bytes);
-// The bytes that a message counts for in all of these limits.
+// Returns the size that a message counts towards these limits.
 uint64_t counted_size(const StreamSetup& stream, std::string_view subject, std::string_view headers,
                       std::string_view payload);
 

@@ -20,7 +20,7 @@ class StreamAnswers {
  public:
   StreamAnswers(Shard& shard, Stream& stream, std::string_view name);
 
-  // A text of this writer is valid until its next text, or the next refusal.
+  // A text from this writer is valid until it writes the next one, or until the next refusal.
   PubAckWriter& acks() { return acks_; }
   void send(std::string_view reply, std::string_view ack);
   void refuse(std::string_view reply, const ApiError& error);

@@ -15,7 +15,7 @@
 namespace pipit::js {
 namespace {
 
-// Deferred messages are handled in slices, one a turn.
+// The number of deferred messages that one turn handles.
 constexpr size_t kDoneAtOnce = 256;
 
 }  // namespace

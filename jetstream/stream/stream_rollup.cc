@@ -74,7 +74,7 @@ void Stream::end_rollup() {
   else
     wait_and_republish(publish, receipt, rollup->place);
   if (!closed_) shard_.tend_at(*this, rollup_notes_.next_at());
-  // Now, because the next deferred publish may be a long rollup again.
+  // Deliver now, because the next deferred publish may start another long rollup.
   if (!closed_) deliver();
 }
 

@@ -101,7 +101,7 @@ Receiver::Outcome Stream::foresee(const HostMessage& message, bool answers) {
   const bool in_batch =
       is_fast_reply(message.reply) ||
       (setup_->config.allow_atomic && !PublishHeaders(message.headers)[Asked::batch_id].empty());
-  // The messages of a batch are judged together, later.
+  // The messages of a batch are checked together later.
   if (in_batch) {
     outcome.subject = publish.subject;
     return outcome;

@@ -14,7 +14,7 @@ namespace pipit::js {
 
 struct Backup {
   ArchivedState state;
-  std::vector<ArchivedConsumer> consumers;  // as many as the state says, or none
+  std::vector<ArchivedConsumer> consumers;  // empty, or as many as `state` reports
   std::unique_ptr<store::Snapshot> messages;
   // Set by write_backup(). It is below `state.messages` if messages were damaged, or erased meanwhile.
   uint64_t written_messages = 0;

@@ -9,7 +9,7 @@
 namespace pipit::js {
 namespace {
 
-// Clients send the next chunk when the one before was answered.
+// Limits the buffered bytes. Well-behaved clients wait for each chunk's reply.
 constexpr size_t kWaitingMost = 72u << 20;
 constexpr std::chrono::milliseconds kLookForEnd(250);
 constexpr int kLooksForChunk = 20;  // 5 s

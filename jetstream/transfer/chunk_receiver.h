@@ -42,7 +42,7 @@ class ChunkReceiver final : public archive::ByteSource, public Receiver {
 
   Transfers& transfers_;
   const bool is_patient_;
-  Chunk current_;  // being read; answered when that is done
+  Chunk current_;  // being read; acknowledged afterwards
   size_t at_ = 0;
   bool has_current_ = false, ended_ = false;
   uint64_t bytes_ = 0;

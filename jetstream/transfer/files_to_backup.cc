@@ -19,7 +19,7 @@ struct Survey final : RestoreSink {
   const uint64_t asked;
   const std::function<void(const ArchivedMessage&)>& on_message;
   store::SequenceSet messages;
-  store::SequenceRange run{1, 0};  // of messages, not in the set yet
+  store::SequenceRange run{1, 0};  // consecutive messages not yet added to the set
   // The newest sequences and their timestamps. It keeps several, because later files may delete the
   // last ones.
   std::deque<std::pair<uint64_t, int64_t>> newest;

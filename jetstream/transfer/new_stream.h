@@ -35,7 +35,7 @@ class NewStream final : public RestoreSink {
   Result<void> reaches(uint64_t last_seq) override;
 
   const std::vector<ArchivedConsumer>& consumers() const { return consumers_; }
-  // The last sequence that the store holds now, unless it has failed.
+  // The last sequence written to the store, provided that no write has failed.
   uint64_t last_seq() const { return last_seq_; }
   int64_t created_ns() const { return created_ns_; }  // 0: not known
   bool is_moved() const { return is_moved_; }

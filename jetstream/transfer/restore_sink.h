@@ -12,7 +12,7 @@ namespace pipit::js {
 struct ArchivedMessage {
   uint64_t seq = 0;
   int64_t ts_ns = 0;
-  std::string_view subject, headers, payload;  // views end with the call
+  std::string_view subject, headers, payload;  // valid only during the call
 };
 
 class RestoreSink {

@@ -128,7 +128,7 @@ Result<void> StreamFiles::take_record(const archive::BlockRecord& record) {
   reach(record.seq, record.ts_ns);
   if (record.kind == RecordKind::deletion) return remove({record.seq, record.seq});
   pass_gap(record.seq);
-  // A block that was written anew may repeat what came before.
+  // A rewritten block may repeat earlier messages.
   if (record.kind == RecordKind::hole || record.seq <= last_) return {};
   last_ = record.seq;
   const ArchivedMessage message{record.seq, record.ts_ns, record.subject, record.headers,

@@ -62,7 +62,7 @@ class StreamFiles {
   int64_t last_ts_ns_ = 0;                  // the latest known timestamp
   store::SequenceRange removals_{1, 0};     // merges adjacent removals
   std::deque<store::SequenceRange> early_;  // removals of messages not read yet
-  uint32_t block_ = 0;                      // the latest one, and its first message
+  uint32_t block_ = 0;                      // the latest block's number
   uint64_t block_first_ = 0;
   std::map<std::string, ConsumerFiles, std::less<>> consumers_;
   uint64_t messages_ = 0;

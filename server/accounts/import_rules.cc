@@ -81,7 +81,7 @@ void ImportRules::set(std::shared_ptr<const AccountOptions> account) {
   node.services = std::vector<Edge>();
 }
 
-// The list of importers is kept, because the account may be defined again.
+// Its importers have to be found if it comes back.
 void ImportRules::forget(const std::string& account) {
   if (importers_of(account).empty())
     nodes_.erase(account);

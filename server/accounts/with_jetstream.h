@@ -1,4 +1,4 @@
-// Finds the accounts that have JetStream enabled.
+// Which accounts have JetStream, by whatever configures them.
 #pragma once
 #include <set>
 #include <string>

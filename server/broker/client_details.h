@@ -19,11 +19,11 @@ struct ClientDetails {
   // Allocates peer_info if there is none.
   PeerInfo& edit_peer();
 
-  // The limits that its login has set, beside those of its account.
+  // The limits from the client's login, which apply in addition to the account's.
   AccountLimits own_limits() const { return limits == nullptr ? AccountLimits() : *limits; }
   void set_own_limits(const AccountLimits& own);
 
-  // The name that its JWT has beside the key. Empty: there is none.
+  // Returns the user name in the client's JWT, or an empty view if there is none.
   std::string_view jwt_user_name() const;
   // The name of its user, or without an identity the name that the client gave itself.
   std::string_view display_name() const;
@@ -32,12 +32,12 @@ struct ClientDetails {
   void copy_to(ConnectionSnapshot& snapshot) const;
 
   std::string name, lang, version, user;
-  // Of its last login: see user_identity.h. A reload may change it for a client that is no_auth_user.
+  // The identity of the last login (user_identity.h). A reload may change it for a no_auth_user client.
   std::string identity;
   std::unique_ptr<PeerInfo> peer_info;
   std::shared_ptr<const LoginProof> proof;
   std::shared_ptr<const Credentials> given;  // LoginGrant::given
-  std::unique_ptr<AccountLimits> limits;     // null: it has none of its own
+  std::unique_ptr<AccountLimits> limits;     // null if the login sets no limits
   int64_t expires_ns = 0;                    // Unix time at which its login ends; 0: never
   int64_t issued_ns = 0;                     // LoginGrant::issued_ns
   SenderSettings sender;                     // LoginGrant::sender

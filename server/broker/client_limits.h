@@ -35,7 +35,7 @@ struct ClientLimits {
   std::atomic<size_t> max_pending;
   std::atomic<int64_t> max_payload;
   std::atomic<uint32_t> max_control_line;
-  std::atomic<int64_t> max_subscriptions;  // negative: none
+  std::atomic<int64_t> max_subscriptions;  // negative: unlimited
   std::atomic<uint32_t> max_sub_tokens;
   std::atomic<bool> headers;
   const bool jetstream;  // this server has streams, or uses those of a hub

@@ -14,16 +14,16 @@
 namespace pipit {
 namespace {
 
-// A subscription's part of the tables of its connection and of the trie.
+// A subscription's share of its connection's table and of the trie's tables.
 constexpr size_t kSubscriptionTables = 72;
 constexpr size_t kTrieNode = 64;
-// A connection's owner, and its entry here.
+// The memory of a connection's owner object and of its entry in ClientMemory.
 constexpr size_t kMemoryOfOwner = 256;
 constexpr uint32_t kStepOfClient = 256;
 constexpr size_t kMemoryOfEndpoint = 1792, kMemoryOfWebStream = 512;
 static_assert(kMemoryOfEndpoint + kMemoryOfWebStream + kMemoryOfOwner == kMemoryOfConnection);
 
-// What a client takes beside its endpoint, whatever its login is.
+// Returns the memory that a client uses besides its endpoint, regardless of its login.
 size_t fixed_bytes(const Endpoint& client) {
   return kMemoryOfOwner + (client.way().transport == Transport::websocket ? kMemoryOfWebStream : 0);
 }
@@ -62,7 +62,7 @@ std::string refusal_of(const MemoryOwner& owner, bool has_room, size_t bytes,
 }  // namespace
 
 struct ClientMemory::Client {
-  MemoryCharge charge;               // all of its bytes
+  MemoryCharge charge;               // the client's total memory
   std::vector<uint32_t> trie_bytes;  // by the slot of a subscription
   size_t stream_bytes = 0, text_bytes = 0;
   bool is_visitor = false;
@@ -113,7 +113,7 @@ std::string ClientMemory::await_login(const Endpoint& client, size_t bytes,
                                       const Exemption& is_exempt) {
   Client* const known = find(client);
   if (known == nullptr || client.is_leaf()) return {};
-  // A connection of HTTP may still belong to the user of its last request.
+  // An HTTP connection may still be charged to the user of its last request.
   const MemoryOwner& owner = *ledger_.arrivals();
   std::string refusal = refusal_of(owner, owner.may_grow(bytes), bytes, is_exempt);
   if (refusal.empty()) set_text_bytes(*known, fixed_bytes(client) + bytes);
@@ -196,7 +196,7 @@ void ClientMemory::add_to_trie(const Endpoint& endpoint, const SubscriptionRecor
                                size_t bytes) {
   Client* const known = find(endpoint);
   if (known == nullptr) return;
-  // A table that doubles serves many subscriptions, and each has paid for its part.
+  // Cap the charge: a table that doubles serves many subscriptions, each already charged for it.
   bytes = std::min(bytes, (proto::count_tokens(sub.subject()) + 3) * kTrieNode +
                               2 * (size_t{sub.subject_size} + sub.queue_size));
   known->trie_bytes[sub.slot] += static_cast<uint32_t>(bytes);

@@ -20,7 +20,7 @@ struct SubscriptionRecord;
 
 class ClientMemory {
  public:
-  // Asked if there is no room. True: the client is let in anyway.
+  // Called when memory is short. Returns true to admit the client anyway.
   using Exemption = std::function<bool()>;
   struct Login {
     std::string_view identity;  // empty: a visitor, who shares an identity with others or has none
@@ -33,9 +33,9 @@ class ClientMemory {
 
   // ---- A client on a socket. Each returns the cause of a refusal, or nothing.
   std::string open(const Endpoint& client, const Exemption& is_exempt);
-  // Its credentials take `bytes` until log_in().
+  // Charges `bytes` for the client's credentials until log_in().
   std::string await_login(const Endpoint& client, size_t bytes, const Exemption& is_exempt);
-  // Call it when the account and the rights of `client` are set.
+  // Call it once the account and the permissions of `client` are set.
   std::string log_in(const Endpoint& client, const Login& login, const Exemption& is_exempt);
   // Checks without charging. `text_bytes` is the size of the subject, queue and sid.
   std::string check_subscription(const Endpoint& client, size_t text_bytes);
@@ -64,7 +64,7 @@ class ClientMemory {
   void set_text_bytes(Client& client, size_t bytes);
 
   MemoryLedger& ledger_;
-  // The kinds of the budget. An owner has its part of them as MemoryKind::attributed.
+  // Totals by memory kind. Each owner's share is also counted as MemoryKind::attributed.
   MemoryCharge endpoints_, tls_, texts_, subscriptions_;
   MemoryCharge handshakes_, heads_;
   std::vector<std::unique_ptr<Client>> clients_;  // by slot

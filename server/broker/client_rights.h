@@ -16,7 +16,7 @@ class Reactor;
 
 class ClientRights {
  public:
-  // Null: it may do everything.
+  // Returns null if the endpoint is unrestricted.
   const PermissionSet* get() const { return access_ == nullptr ? nullptr : &access_->rights(); }
   std::shared_ptr<const PermissionSet> shared() const;
   // Replaces the permissions. Call note_subscription() again for each subscription.

@@ -33,7 +33,7 @@ SubscribeError ClientSubscriptions::check_texts(std::string_view subject, std::s
   if (subject.size() > kMaxText || group.size() > kMaxText || sid.size() > kMaxText ||
       !proto::is_valid_subject(subject))
     return {SubscribeError::Kind::invalid, std::string(proto::err::kInvalidSubject)};
-  // A client that was let in can always make requests.
+  // An admitted client always gets enough subscriptions to make requests.
   constexpr size_t kGrantedSubscriptions = 2;
   if (size() < kGrantedSubscriptions) return {};
   const std::string lack = owner_.reactor().memory().clients().check_subscription(
@@ -91,7 +91,7 @@ void ClientSubscriptions::set_imported_entry(const StreamRoute& route,
 InterestChange ClientSubscriptions::change_of(std::string_view subject,
                                               const SubscriptionRecord& sub, bool on,
                                               bool by_import) const {
-  // Interest that has crossed the border of an account may be passed on to any link of the other one.
+  // Interest that crosses an account boundary may be forwarded to any link of the other account.
   const uint64_t link = owner_.is_leaf() && !by_import ? owner_.cid() : 0;
   const uint32_t members = link == 0 || sub.queue_size == 0 ? 1 : sub.members;
   return {subject, sub.queue(), owner_.slot(), sub.slot, link, on ? members : 0};

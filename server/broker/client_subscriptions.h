@@ -24,8 +24,8 @@ class Endpoint;
 struct SubscribeError {
   enum class Kind : uint8_t {
     none,
-    no_right,  // by the permissions, or max_sub_tokens
-    limit,     // of the number of subscriptions
+    no_right,  // denied by permissions or max_sub_tokens
+    limit,     // too many subscriptions
     memory,
     invalid,
     service,  // refused by a SubscriptionService
@@ -42,10 +42,10 @@ class ClientSubscriptions : public Subscriptions {
   // An InternalEndpoint begins a sid with this character to hide the subscription from leaf links.
   static constexpr char kLocalSid = '~';
 
-  // Reads only the reactor, the account, the way and the numbers of `owner`.
+  // Reads only the reactor, account, connection type and ids of `owner`.
   explicit ClientSubscriptions(const Endpoint& owner) : owner_(owner) {}
 
-  // Negative: there is no limit.
+  // Sets the maximum number of subscriptions; a negative value means unlimited.
   void set_limit(int64_t most);
   // True if the limit was lowered below the present number.
   bool exceeds_limit() const { return limit_ >= 0 && size() > static_cast<size_t>(limit_); }
@@ -58,7 +58,7 @@ class ClientSubscriptions : public Subscriptions {
   // See kLocalSid.
   bool is_local(const SubscriptionRecord& sub) const;
   router::SubRef ref_of(const SubscriptionRecord& sub) const;
-  // ServedSubject::Kind::none: no service has `sub`, and it belongs in the tries.
+  // Returns ServedSubject::Kind::none if no service handles `sub`, so it belongs in the tries.
   ServedSubject served_by(const SubscriptionRecord& sub) const;
 
   // Adds `sub` to the tries, or removes it. Requires that it is not served.
@@ -66,7 +66,7 @@ class ClientSubscriptions : public Subscriptions {
   void stop_listening(const SubscriptionRecord& sub) { set_listening(sub, false); }
   // For a leaf link: sets how many members the queue group has at the other end.
   void set_members(SubscriptionRecord& sub, uint32_t members);
-  // The account imports other streams than before. Either may be null.
+  // Call it when the account's stream imports change. Either argument may be null.
   void change_imports(const StreamImports* before, const StreamImports* now);
   // Calls `visit` for the entries in the trie of `account`. Looks at `count` slots from `slot` on, and returns the next
   // slot; 0: these were the last.

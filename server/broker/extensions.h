@@ -28,7 +28,7 @@ class BrokerOwner {
   // [any thread] Calls `done` on reactor 0 when all reactors and parts have applied the changes of accounts so far, unless the
   // server stops first. It waits for no client and no link.
   virtual void await_accounts(const std::function<void()>& done) = 0;
-  // [not a reactor] An account has got its JetStream, with the stored streams, while the server runs.
+  // [not a reactor] JetStream was enabled for an account at run time, and its streams are open.
   virtual void on_streams_opened(const std::string& account) = 0;
   // [any reactor] Broker::connections has fallen to 0.
   virtual void on_last_client_gone() = 0;
@@ -92,7 +92,7 @@ class SubscriptionService {
   // Only for presence, and for any subscription of a client: whether it counts from now on. It may be repeated, with
   // another identity of the client, and may be called inside a delivery.
   virtual void count(Endpoint&, const SubscriptionRecord&, [[maybe_unused]] bool is_present) {}
-  // False: requests of this account are routed like other messages.
+  // Returns false if the account's requests are routed like ordinary messages.
   virtual bool answers(const Account&) const { return false; }
   // Handles a permitted request. `served.inner` may be empty. The views are valid only during the
   // call.
@@ -103,7 +103,7 @@ class SubscriptionService {
 struct InterestChange {
   std::string_view subject, queue;
   uint32_t endpoint = 0, sub = 0;  // slots on this reactor
-  uint64_t link = 0;               // 0: of a client or stream; else of this leaf link
+  uint64_t link = 0;               // the leaf link's id; 0 for a client or stream
   uint32_t members = 0;            // present number; 0: it has ended
 };
 

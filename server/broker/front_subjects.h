@@ -10,7 +10,7 @@
 namespace pipit {
 
 inline constexpr std::string_view kFrontSubjects = "$PIPIT.FRONTS.";
-// Begins the reply subjects of a front's own requests. JetStream answers there.
+// The prefix of the reply subjects for a front-end server's own JetStream requests.
 inline constexpr std::string_view kFrontInboxes = "$PIPIT.FRONTS.INBOX.";
 inline constexpr std::string_view kBansBucket = "PIPIT_BANS";
 

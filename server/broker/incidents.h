@@ -31,14 +31,14 @@ class Incidents {
     std::string name, user, account, ip;
     std::string_view reason;  // static text
     uint64_t unsent = 0;      // bytes
-    MessageCount lost = {};   // known only of a leaf link
+    MessageCount lost = {};   // counted only for a leaf link
   };
   struct Failures {
-    uint64_t total = 0;  // since the address is remembered
+    uint64_t total = 0;  // since the address was first recorded
     int64_t first_ns = 0, last_ns = 0;
     std::array<uint32_t, 10> by_minute{};
     int64_t minute = 0;  // of the newest entry in by_minute
-    // In the last ten minutes.
+    // Returns the number of failures in the last ten minutes.
     uint64_t recent(int64_t now_ns, int64_t minute_ns) const;
   };
   // An address whose logins failed.
@@ -53,7 +53,7 @@ class Incidents {
   };
   // nats-server has written to its store since Pipit imported it.
   struct OutdatedImport {
-    std::string changes, advice;  // sentences; empty: it has not
+    std::string changes, advice;  // sentences; empty if the store is unchanged
   };
 
   // The most memory that the lists of clients and addresses take.
@@ -69,7 +69,7 @@ class Incidents {
   void accept_failed(int sys_errno, int64_t now_ns);
   // An empty `error` means that the reload succeeded.
   void reloaded(std::string error);
-  // Replaces those of `account`.
+  // Replaces the list of unapplied streams of `account`.
   void set_unapplied_streams(std::string_view account, const std::vector<UnappliedStream>& streams);
   void set_outdated_import(OutdatedImport outdated);
   // The system's clock was set. The remembered dates move with it, so that incidents keep their age.

@@ -23,12 +23,12 @@ inline constexpr uint64_t kStoresOwnMessages = uint64_t{1} << 63;
 inline constexpr std::string_view kImportedHeader = "Nmqtt-Imported";
 
 inline constexpr uint64_t kOfHub = uint64_t{1} << 62, kOfLink = uint64_t{1} << 61;
-// The endpoint may use the subjects of front_subjects.h: a link between a front and its hub, or the front itself.
+// The endpoint may use the subjects of front_subjects.h: it is a front-end server, or its link to the hub.
 inline constexpr uint64_t kOfFronts = uint64_t{1} << 60;
 // The endpoint is an internal client of a part. Links do not send its messages, with the exceptions in
 // server/parts/leaf/local_traffic.h.
 inline constexpr uint64_t kLocalClient = uint64_t{1} << 59;
-// Begins the reply subjects of such a client. These subjects never cross a link.
+// The prefix of such a client's reply subjects, which never cross a link.
 inline constexpr std::string_view kLocalInboxes = "_INBOX.$LOCAL.";
 // The bits of a client's cid that are not part of its number.
 inline constexpr uint64_t kClientFlags = kStoresOwnMessages | kLocalClient;

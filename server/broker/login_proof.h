@@ -29,7 +29,7 @@ class LoginProof {
     proto::CloseReason reason = proto::CloseReason::client_closed;
     int64_t expires_ns = 0;                               // Unix time; 0: never
     std::string_view expired = proto::err::kAuthExpired;  // told to the client at that time
-    std::string_view why = {};  // for the log, a static text; empty: `error` says it
+    std::string_view why = {};  // static text for the log; empty: use `error`
   };
   LoginProof() = default;
   virtual ~LoginProof() = default;

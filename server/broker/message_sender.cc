@@ -33,7 +33,7 @@ constexpr std::string_view kExpectedSubjectHeader = "Nats-Expected-Last-Subject-
 // An outbox reads from this header which of its messages the hub has, and would not send those again.
 constexpr std::string_view kOutboxMarkHeader = "Pipit-Outbox";
 
-// After any other line the JavaScript client stops reading its connection, and the Go client drops all headers.
+// An invalid header line stops the JavaScript client's reader, and makes the Go client drop all headers.
 bool has_valid_name(std::string_view line) {
   const size_t colon = line.find(':');
   return colon != std::string_view::npos && proto::is_header_name(line.substr(0, colon));
@@ -100,7 +100,7 @@ bool MessageSender::may_reply_to(std::string_view subject) const {
 
 std::optional<std::string> MessageSender::rewrite_headers(std::string_view headers) const {
   const bool drops_sender = !rules.is_trusted && (rules.is_named || account.guards_senders());
-  // A leaf node writes this header for its own clients, and they would be free of their bounds without it.
+  // A leaf node writes this header for its own clients, who would escape their restrictions without it.
   const bool drops_requester = has_reply_list() || (drops_sender && !is_leaf());
   const bool is_visitor = is_checked(rules, rights);
   if (!is_visitor && !(drops_sender && proto::may_name_sender(headers))) return std::nullopt;

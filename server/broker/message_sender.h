@@ -35,7 +35,7 @@ struct MessageSender {
   SenderRules renew_rules(SenderSettings own, bool is_closing) const;
 
   bool may_reply_to(std::string_view subject) const;
-  // The name of a header that a publisher with rules may not send. Empty: there is none.
+  // Returns the name of a header in `message` that this publisher may not send, or an empty view.
   std::string_view forbidden_header(const proto::Message& message) const;
 
   // Returns `headers` with its own Pipit-User, or without a forged one. Nothing: they stay as they are.
@@ -50,10 +50,10 @@ struct MessageSender {
 
   Reactor& reactor;
   Account& account;
-  const Endpoint* publisher;  // its address names it in Broker::permits
+  const Endpoint* publisher;  // its address is the key in Broker::permits
   WayIn way;
   std::string_view identity;
-  const PermissionSet* rights;  // null: it may do everything
+  const PermissionSet* rights;  // null: unrestricted
   SenderRules rules;
 
  private:

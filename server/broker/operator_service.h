@@ -1,4 +1,4 @@
-// OperatorService: what the core and other parts may ask of operator mode, in which accounts come from JWTs. Any thread.
+// OperatorService: the interface of operator mode, in which JWTs define the accounts. Any thread.
 #pragma once
 #include <functional>
 #include <map>
@@ -25,7 +25,7 @@ class OperatorService {
   // Both return nothing if no JWT of this account was needed so far. The name may be empty.
   virtual std::optional<std::string> name_in_jwt(const std::string& account) const = 0;
   virtual std::optional<AccountJwt> jwt_of(const std::string& account) const = 0;
-  // Asks the resolver for an account that the server needs although none of its users has come.
+  // Asks the resolver for an account that the server needs before any of its users connects.
   virtual void fetch(const std::string& account) = 0;
   // A link of the system account to a hub has begun: asks for the JWTs that have changed meanwhile.
   virtual void catch_up_with_hub() = 0;

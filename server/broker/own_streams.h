@@ -6,7 +6,7 @@
 namespace pipit {
 
 inline constexpr std::string_view kMqttStreamPrefix = "$MQTT_";
-// The bucket in which fronts share their bans.
+// The bucket in which front-end servers share their bans.
 inline constexpr std::string_view kBanStream = "KV_PIPIT_BANS";
 
 }  // namespace pipit

@@ -20,7 +20,7 @@ struct PeerInfo {
   std::string_view compression;  // of a link: its present mode, a static text; empty: none
   bool is_isolated = false;      // a link that is not sent the interest of other links
   bool by_websocket = false;     // a link by WebSocket, whichever side has opened it
-  // These two are kept until the login only.
+  // The certificate chain and the headers are kept only until the login.
   std::vector<std::string> chain;  // as in net::TlsPeer
   Headers headers;                 // of its HTTP request, as far as logins need them
 };

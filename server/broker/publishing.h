@@ -17,7 +17,7 @@
 
 namespace pipit {
 
-// Null: the message keeps its subject. Valid until the next call.
+// Returns the mapped message, valid until the next call, or null if no mapping applies.
 inline const HeldMessage* Endpoint::mapped(const proto::Message& message,
                                            const net::SlabRef& slab) {
   const Mappings* const mappings = account_->mappings();

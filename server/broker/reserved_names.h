@@ -13,7 +13,7 @@
 namespace pipit {
 
 inline constexpr std::string_view kSystemQueue = "_sys_";
-// The server asks the service of an auth callout here.
+// The subject on which the server sends requests to an auth callout service.
 inline constexpr std::string_view kCalloutRequests = "$SYS.REQ.USER.AUTH";
 
 // Looks at the first byte only, which rules out most names.

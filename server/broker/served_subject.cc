@@ -55,7 +55,7 @@ ServedSubject ServedSubject::read(std::string_view subject) {
   return served;
 }
 
-// Where the rights filter messages, they grant every subscription, and may_receive() asks their `allow` list, too.
+// Permissions that filter messages grant every subscription, so may_receive() also checks their `allow` list.
 bool ServedSubject::is_allowed(const PermissionSet& rights, std::string_view subject) const {
   if (inner.empty()) return false;
   // Presence checks the permissions for each room that a wildcard matches, so a rule for the whole subject reveals no other room.

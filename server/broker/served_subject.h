@@ -34,7 +34,7 @@ struct ServedSubject {
   std::string_view stream = {};
   uint64_t stream_id = 0, sequence = 0, count = 0;
 
-  // Kind::none: an ordinary subject.
+  // Parses a subscription's subject. Returns Kind::none for an ordinary one.
   static ServedSubject of_subscription(std::string_view subject) {
     return subject.starts_with(kPrefix) && !subject.starts_with(kBefore) ? read(subject)
                                                                          : ServedSubject();

@@ -8,9 +8,9 @@
 
 namespace pipit {
 
-// The path of the ban file. Empty: none is configured.
+// Empty: there is no place for bans.
 std::string bans_file_of(const Options& options);
-// Returns why `identity` is impossible in `account`, or an empty string.
+// Why no client of `account` can have this identity; empty: one can.
 std::string fault_of_identity(const Options& options, std::string_view account,
                               std::string_view identity);
 void validate_moderators(const Options& options, ConfigFaults& faults);

@@ -1,4 +1,4 @@
-// Validates the streams that `history` lists.
+// Checks the streams that `history` opens.
 #pragma once
 #include "server/config/config_reader.h"
 

@@ -50,7 +50,7 @@ class ConflationQueue {
   static constexpr size_t kMaxSubjects = 65536, kOldestMax = 1024 * 1024, kMaxReplies = 1024;
 
   struct Late {
-    uint64_t number;  // in the order in which they came
+    uint64_t number;  // counts the messages in order of arrival
     int64_t since_ns;
     router::SubRef ref;
     HeldMessage held;
@@ -66,7 +66,7 @@ class ConflationQueue {
   }
   bool has_rules() const { return !rules_.empty(); }
 
-  // See above. `sub` is the subscription in `ref`.
+  // Queues a copy, or returns false if the message must not be dropped. `ref` refers to `sub`.
   bool keep(const router::SubRef& ref, const SubscriptionRecord& sub, const proto::Message& message,
             int64_t now_ns);
   // Replies to this subject are never dropped, until kMaxReplies newer ones are expected. Messages
@@ -86,11 +86,11 @@ class ConflationQueue {
   void pop();
   // The memory that the queue uses.
   size_t bytes() const { return newest_.bytes + oldest_.bytes; }
-  // How many were dropped since the last call.
+  // Returns the number of messages dropped since the last call.
   uint64_t take_dropped() { return std::exchange(dropped_, 0); }
 
  private:
-  // The rule for this message. SlowConsumer::disconnect: it must arrive.
+  // Returns the rule for this message. SlowConsumer::disconnect means it must not be dropped.
   SlowConsumer action_for(const SubscriptionRecord& sub, const proto::Message& message) const;
   // An empty queue allocates nothing, because most readers keep up.
   class Queue {
@@ -108,7 +108,7 @@ class ConflationQueue {
 
    private:
     std::vector<Late> all_;
-    size_t head_ = 0;  // what is before it was popped
+    size_t head_ = 0;  // earlier elements have been popped
   };
   // Identifies a message in newest_, which has one per subscription and subject.
   struct Key {
@@ -148,7 +148,7 @@ class ConflationQueue {
   std::unordered_map<uint32_t, uint64_t> last_of_;  // Late::number by the slot of the subscription
   std::vector<uint32_t> replies_;                   // hashes of subjects, as a ring
   size_t last_reply_ = 0;                           // index in replies_
-  uint64_t popped_ = 0;                             // from newest_
+  uint64_t popped_ = 0;                             // messages removed from newest_ so far
   uint64_t last_number_ = 0, dropped_ = 0;
   bool thinned_ = false;  // newest_ has each subject once, and places_ has them all
   bool cut_ = false;      // oldest_ is limited to kOldestMax, until it is empty

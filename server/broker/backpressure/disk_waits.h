@@ -10,9 +10,9 @@ namespace pipit {
 class Pauses;
 
 struct DiskWaitFigures {
-  uint64_t waiting = 0;                  // now
+  uint64_t waiting = 0;                  // publishers that are paused now
   uint64_t ended = 0;                    // waits since the start
-  int64_t total_ns = 0, longest_ns = 0;  // of those that have ended
+  int64_t total_ns = 0, longest_ns = 0;  // of the finished waits
 
   DiskWaitFigures& operator+=(const DiskWaitFigures& other) {
     waiting += other.waiting;

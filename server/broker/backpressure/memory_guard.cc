@@ -13,8 +13,8 @@
 namespace pipit {
 namespace {
 
-constexpr int64_t kReportEveryNs = 10 * kNsPerMs;     // while the reactor has work
-constexpr int64_t kWatchPressureNs = 100 * kNsPerMs;  // while it has none, and memory is short
+constexpr int64_t kReportEveryNs = 10 * kNsPerMs;     // while the reactor is busy
+constexpr int64_t kWatchPressureNs = 100 * kNsPerMs;  // while idle and short of memory
 constexpr int64_t kReturnEveryNs = 2 * kNsPerSecond;  // spare memory
 constexpr uint64_t kKeptWhenIdle = 2 * 1024 * 1024;   // of slabs, and of matches, by all reactors
 
@@ -106,7 +106,7 @@ void MemoryGuard::on_timer() {
   reactor_.chunks().free_kept();
   slabs_.free_spares();
   reactor_.mailbox().free_spares();
-  // Matches are worth their memory while they are looked up.
+  // Keep the match caches only while they are in frequent use.
   const router::CacheStats stats = reactor_.delivery().cache_stats();
   if (stats.lookups - std::exchange(lookups_, stats.lookups) < stats.entries / 16)
     reactor_.delivery().match_memory().shrink_to(kKeptWhenIdle / reactors_);
@@ -163,7 +163,7 @@ int64_t MemoryGuard::make_room() {
 }
 
 MemoryGuard::Survey MemoryGuard::survey() {
-  // A link stands for many clients, and makes its publishers pause.
+  // A link weighs less, because it serves many clients, and pauses its publishers.
   constexpr uint64_t kClientsOfLink = 64;
   Survey found;
   const bool may_close_links = !reactor_.delivery().busy();

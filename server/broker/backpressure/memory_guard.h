@@ -48,7 +48,7 @@ class MemoryGuard {
   bool pauses_publishers() const { return in_round_; }
   // The most that a connection should read at once. A client that is paused keeps the rest of its read.
   size_t read_size() const { return read_size_; }
-  // Publishers slow down for a client with so many pending bytes, also if max_pending is far away.
+  // The number of pending bytes at which a client stalls its publishers, even far below max_pending.
   size_t stall_size() const { return stall_size_; }
   // Call it when an endpoint is paused or resumed.
   void count_paused(bool paused);
@@ -95,7 +95,7 @@ class MemoryGuard {
   void post_step(const std::shared_ptr<Round>& round);
   void run_step(const std::shared_ptr<Round>& round);
 
-  bool alarm_ = false;  // buffers have grown, or a round is under way
+  bool alarm_ = false;  // buffers have grown, or a round is in progress
   bool in_round_ = false, busy_ = false;
   const bool has_limit_;
   const int64_t step_;  // sizes::kGuardStep
@@ -112,7 +112,7 @@ class MemoryGuard {
   UploadQueue uploads_{reactor_, reactors_};
   ClientMemory clients_{ledger_};
   MemoryCharge buffers_, matches_;
-  std::vector<uint32_t> to_count_;  // slots
+  std::vector<uint32_t> to_count_;  // endpoint slots for count_again()
   MemberTimer<MemoryGuard> timer_{*this, &MemoryGuard::on_timer};
 };
 

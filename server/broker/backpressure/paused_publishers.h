@@ -24,7 +24,7 @@ class PausedPublishers {
   // already paused, or is not an endpoint.
   bool pause(Reactor& reactor, const Origin& receiver, const Origin& publisher);
   void resume_all(Reactor& reactor, const Origin& receiver);
-  // Resumes the leaf links among them. They are not paused again before resume_all().
+  // Resumes the paused publishers that are leaf links, and exempts them until resume_all().
   void resume_links(Reactor& reactor, const Origin& receiver);
 
  private:

@@ -24,7 +24,7 @@ enum class Pause : uint8_t {
   full_inbox,     // the latter, if the publisher is in-process too
   mqtt_session,   // the answer to its last packet waits for its session
   mqtt_store,     // many of its MQTT messages are not stored yet
-  http_request,   // much has arrived behind an HTTP request that is not answered yet
+  http_request,   // much input is queued behind an unanswered HTTP request
   leaf_interest,  // the interest of its account is not announced yet
   mqtt_retained,  // the retained messages for its last SUBSCRIBE are searched
   departed,       // it has left, and waits for Reactor::close_departed()
@@ -35,7 +35,7 @@ class Pauses final : private net::Timer {
   class Reader {
    public:
     virtual void on_paused() = 0;
-    // May read, and pause again. Not called after close().
+    // Reading may resume. The callee may pause again. It is not called after close().
     virtual void on_resumed() = 0;
 
    protected:

@@ -89,7 +89,7 @@ class ReadReceipts {
   int64_t round_trip_ns_ = INT64_MAX;  // the shortest since it was measured
   uint32_t unanswered_ = 0;
   int slowness_ = 0;   // each very late PONG adds one, and each other one takes one away
-  int measuring_ = 0;  // PONGs that are still needed for it
+  int measuring_ = 0;  // PONGs still needed to measure the round trip
   bool was_late_ = false;
 };
 

@@ -20,7 +20,7 @@ Delivered check_pending(Endpoint& client, size_t pending);
 
 // Logs, counts and closes `client`, unless it is closing. `cause` is for the log; empty: the text of `reason`.
 void close_slow_consumer(Endpoint& client, proto::CloseReason reason, std::string_view cause = {});
-// The same for a client whose backlog MemoryGuard has to free.
+// Like close_slow_consumer(), for a client whose backlog MemoryGuard has to free.
 void close_for_memory(Endpoint& client);
 
 // Counts messages that were dropped so that `client` can stay connected: see ConflationQueue.

@@ -32,7 +32,7 @@ size_t largest_beside_links(const MemoryLedger& ledger) {
 UploadQueue::~UploadQueue() { reactor_.timers().cancel(timer_); }
 
 bool UploadQueue::may_receive(Endpoint& client, size_t size, size_t received) {
-  // A link stands for many clients, whose small messages would wait, too.
+  // Links are exempt, because the small messages of their many clients would wait too.
   if (size <= kLeastUpload || client.is_leaf()) return true;
   Upload& upload = client.upload;
   const auto steps = static_cast<uint32_t>(received / kUploadStep);
@@ -92,7 +92,7 @@ bool UploadQueue::has_room(size_t size, bool overtakes) {
   const uint64_t taken = active_bytes();
   const uint64_t room = reactor_.broker().memory.upload_room() / reactors_;
   if (taken + size <= room + (overtakes ? room / kOvertakingRatio : 0)) return true;
-  // However little room there is, messages pass one by one.
+  // Even without room, one upload at a time may proceed.
   return taken == 0 && !reactor_.disk_is_behind();
 }
 

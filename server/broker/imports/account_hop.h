@@ -22,7 +22,7 @@ struct Delivery::AccountHop {
   router::MatchRef match;
   std::vector<Picked> picked;
   const router::ReactorSlice* here = nullptr;
-  bool answers = false;  // to a reply subject that somebody else chose
+  bool answers = false;  // it is a reply, so the requester chose its subject
   bool taken = false;
   bool traced = false;  // see delivery_trace.cc
   bool ends = false;    // it is neither delivered nor forwarded

@@ -284,7 +284,7 @@ std::vector<Delivery::Destination> Delivery::destinations(const Account& account
                                                           std::string_view subject) {
   struct Hop {
     size_t parent;
-    std::shared_ptr<const ServiceRoute> route;  // null: it is an answer
+    std::shared_ptr<const ServiceRoute> route;  // null for a reply
   };
   std::vector<Destination> all;
   std::vector<Hop> hops;  // one for each of `all` but the first

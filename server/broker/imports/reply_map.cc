@@ -70,7 +70,7 @@ std::string ReplyMap::add(Expected expected, Random& random, int64_t now_ns) {
   return reply;
 }
 
-// Frees only what the new request takes, so the map does not shrink for the memory of others.
+// Evicts only enough for the new request, so the map does not shrink for other owners.
 void ReplyMap::make_room(size_t bytes) {
   constexpr uint64_t kAlwaysKept = 256 * 1024;  // so that requests work while nothing is free
   const uint64_t before = charge_.bytes();

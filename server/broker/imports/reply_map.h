@@ -53,7 +53,7 @@ class ReplyMap {
     std::string subject, reply;
   };
 
-  // `random` makes root(), which other servers cannot guess.
+  // `random` generates root(), so that other servers cannot guess it.
   ReplyMap(uint16_t reactor, Random& random, std::shared_ptr<MemoryOwner> owner);
 
   // What all reply subjects of this reactor begin with: "_R_.<6>.". Another server needs interest in it to answer.
@@ -69,7 +69,7 @@ class ReplyMap {
   // request expects it. `last` removes the request. Only the first reply carries `sample`.
   std::optional<Expected> answered(std::string_view reply, const Account& service, bool last,
                                    int64_t now_ns);
-  // [any thread] The account and the subject to which answered() would send it on. It changes nothing.
+  // [any thread] Returns where answered() would forward the reply, without changing the map.
   std::optional<std::pair<Account*, std::string>> way_back(std::string_view reply,
                                                            const Account& service) const;
   // [any thread] Removes a request that will get no reply.

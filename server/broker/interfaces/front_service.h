@@ -1,4 +1,4 @@
-// FrontService: what other parts may ask of the fronts. Any thread, except where a function says otherwise.
+// FrontService: the interface of the `fronts` part for other parts. Any thread, unless stated otherwise.
 #pragma once
 #include <cstddef>
 #include <cstdint>
@@ -40,7 +40,7 @@ class FrontService {
   // [home_of()] Both do nothing for an account without a Front. link_down() may be called inside a delivery.
   virtual void link_up(const Account& account, HubLink link) = 0;
   virtual void link_down(const Account& account, uint64_t link_cid) = 0;
-  // By the name of the account.
+  // Returns the status of each Front, ordered by account name.
   virtual std::vector<FrontStatus> statuses() const = 0;
   virtual Origins& origins() = 0;
 };

@@ -1,4 +1,4 @@
-// FrontStatus: what health, metrics and the page show of one Front. Plain values.
+// FrontStatus: a front-end server's state for health, metrics and the monitoring page.
 #pragma once
 #include <cstdint>
 #include <string>
@@ -14,10 +14,10 @@ enum class Line : uint8_t {
 
 // A problem of the front-end server, which is logged when it begins.
 struct Trouble {
-  std::string text;                  // one sentence without figures and without a full stop
+  std::string text;                  // one sentence, without numbers or a full stop
   std::string more = {}, todo = {};  // sentences: the details, and what to do about it
-  bool fails_health = false;         // /healthz answers 503, so that no pages are sent here
-  bool is_usual = false;             // it belongs to each first start, so it is not logged
+  bool fails_health = false;         // /healthz returns 503, to keep browsers away
+  bool is_usual = false;             // normal at a first start, so it is not logged
 };
 
 // The copy of one stream of the hub.
@@ -34,7 +34,7 @@ struct OtherFront {
   int64_t bucket = 0;
   int64_t heard_ns = 0;  // monotonic
   bool is_alive = true;
-  // A later run of the same name has begun. Such a front is not alive, and nobody waits for it.
+  // True if a later run with the same name has started. This run then counts as dead.
   bool is_replaced = false;
 };
 
@@ -44,7 +44,7 @@ struct FrontStatus {
   uint64_t revision = 0;  // of the bucket of bans
   uint64_t bans_lag = 0;  // entries of that bucket that are not in force yet
   std::vector<CopyStatus> copies = {};
-  std::vector<OtherFront> others = {};  // without replaced ones
+  std::vector<OtherFront> others = {};  // excludes replaced servers
   std::vector<Trouble> troubles = {};
 
   uint64_t lag() const {

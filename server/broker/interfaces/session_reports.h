@@ -1,4 +1,4 @@
-// SessionReports: what monitoring may ask of MQTT.
+// SessionReports: the interface through which monitoring reads MQTT sessions.
 #pragma once
 #include <cstddef>
 #include <cstdint>
@@ -14,7 +14,7 @@ struct Figures {
   int port = 0;
   uint64_t connected = 0, absent = 0;  // sessions
   uint64_t retained = 0, retained_bytes = 0;
-  uint64_t dropped = 0;  // messages of absent clients that had too many
+  uint64_t dropped = 0;  // from the full queues of offline clients
 };
 
 struct SessionClient {
@@ -23,11 +23,11 @@ struct SessionClient {
 };
 
 struct AbsentSession {
-  std::string_view account;  // which outlives this
+  std::string_view account;  // the account outlives this view
   std::string client_id;
   int64_t since_ns = 0;  // by the reactors' clock; not before the start of the server
   size_t subscriptions = 0;
-  std::string first_filter;  // of these
+  std::string first_filter;  // of the session's subscriptions
 };
 
 class SessionReports {

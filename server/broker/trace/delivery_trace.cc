@@ -74,7 +74,7 @@ size_t Delivery::publish_traced(Endpoint& publisher, const proto::Message& messa
   return subscribers;
 }
 
-// Whether the trace goes on in the account to which a service import has brought the message.
+// Decides whether the trace continues in the account that a service import has reached.
 void Delivery::trace_leg(std::deque<AccountHop>& legs, size_t at, MessageTrace& trace) {
   AccountHop& leg = legs[at];
   const AccountHop& from = legs[leg.parent];

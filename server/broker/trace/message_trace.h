@@ -31,7 +31,7 @@ class MessageTrace : public std::enable_shared_from_this<MessageTrace> {
   struct Ingress {
     Account* account = nullptr;
     Origin publisher;
-    std::string_view client;  // its name
+    std::string_view client;  // the publisher's name
     std::string_view subject, headers;
     size_t size = 0;               // of headers and payload
     std::string_view destination;  // of the trace, in `account`

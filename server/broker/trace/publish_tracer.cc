@@ -12,7 +12,7 @@
 namespace pipit {
 namespace {
 
-// Empty: the message is not traced.
+// Returns the subject for the trace, or an empty view if the message is not traced.
 std::string_view trace_destination(const Endpoint& publisher, const TraceRequest& request) {
   if (!request.destination.empty() || !request.sampled) return request.destination;
   const TraceOptions* const rule = publisher.account().trace();
