@@ -121,7 +121,7 @@ constexpr auto kInfoWithName = [](const auto& info) {
   return told;
 };
 
-// Passes a list of one.
+// Makes a callback that passes a single result as a list with one item.
 template <class T, class Item>
 std::function<void(Result<T>)> reporting_one(void (*on_done)(void*, int, const Item*, size_t),
                                              const Context& context) {

@@ -27,7 +27,7 @@ void CallQueue::move_budget(uint64_t from, uint64_t to) {
 bool CallQueue::fits(uint64_t waiting, size_t size, size_t beyond) const {
   if (waiting == 0) return true;
   if (waiting + size > limits_.max_pending + beyond) return false;
-  // The first step is free, so that the full queues of other clients do not stop this one.
+  // The first kBudgetStep bytes are always allowed, so that other clients' full queues do not block this one.
   return budget_ == nullptr || waiting + size <= kBudgetStep ||
          budget_->used.load(std::memory_order_relaxed) + static_cast<int64_t>(size) <=
              budget_->most + static_cast<int64_t>(beyond);

@@ -45,7 +45,7 @@ struct SubscriptionState : std::enable_shared_from_this<SubscriptionState> {
     std::function<void()> on_removed;
     // When the subscription ends, messages that have not reached the callback are returned to their consumer.
     bool gives_back = false;
-    bool takes_replies = false;  // of the client's requests
+    bool takes_replies = false;  // it receives the replies to the client's requests
     // Set for subscriptions that pull their messages. Call it on the home thread after clearing
     // `paused`.
     std::function<void()> on_resumed = nullptr;
@@ -76,7 +76,7 @@ struct SubscriptionState : std::enable_shared_from_this<SubscriptionState> {
   const Own own;
   std::atomic<bool> closed{false};  // I2 of ClientLink
   std::atomic<uint64_t> max{0};     // close_after()
-  std::atomic<bool> counts{false};  // towards the limit of its client
+  std::atomic<bool> counts{false};  // it counts towards max_subscriptions
   std::atomic<bool> drains{false};  // drain() was called
   std::atomic<bool> behind{false};  // its Feed is read, and has a backlog: publishers should wait
   // Its callback may retain messages for a long time, so they must not pin receive buffers.
@@ -85,7 +85,7 @@ struct SubscriptionState : std::enable_shared_from_this<SubscriptionState> {
   bool is_remnant = false;    // replaces a closed subscription, to keep its Own::on_closed
   bool drain_asked = false;   // under the link's mutex
   bool of_handler = false;    // as in RequestOrder; set before the reactor gets it
-  bool has_priority = false;  // see PriorityScope; likewise, but the reactor may clear it
+  bool has_priority = false;  // see PriorityScope; only the reactor may clear it later
 
   // Only the reactor uses the members below.
   std::shared_ptr<SubscriptionState> self;  // keeps the state alive for the reactor
@@ -94,7 +94,7 @@ struct SubscriptionState : std::enable_shared_from_this<SubscriptionState> {
   uint32_t waiting = 0;                     // messages in the inboxes
   uint64_t called = 0;                      // calls of the callback so far
   uint64_t drain_number = 0;  // of the RequestOrder that waits for the end of drain(); 0: none
-  bool live = false;          // it has a record in the table
+  bool live = false;          // it is currently subscribed
   bool paused = false;
   bool is_dropping = false;  // an overload was reported, and the callback has not caught up since
   bool busy = false;         // see ClientLink::set_busy()
@@ -130,7 +130,7 @@ struct RequestOrder {
   bool is_cancelled() const { return cancellation != nullptr && cancellation->is_cancelled(); }
 };
 
-// How a flush() has ended, for a thread that waits; under the link's mutex.
+// The result of a flush(), for the blocked thread. The link's mutex guards it.
 using FenceEnd = std::optional<Errc>;
 inline constexpr const char* kFlushIsLost =
     "the connection was lost, and messages may have been lost";
@@ -147,7 +147,7 @@ struct Command {
   proto::Message message;  // of a publish or request
   net::SlabRef slab;       // holds `message`; null: the current shared slab does
   bool texts = false;      // `slab` becomes the current shared slab
-  uint64_t size = 0;       // of memory held
+  uint64_t size = 0;       // bytes of memory that it holds
   std::unique_ptr<Other> other;
 };
 
@@ -215,7 +215,7 @@ class CallQueue {
 
   alignas(net::kCacheLine) std::mutex mutex_;  // guards the members below: see I1
   ComposeArea area_;
-  const std::byte* shown_ = nullptr;  // the area's slab that the reactor knows
+  const std::byte* shown_ = nullptr;  // the latest shared slab passed to the reactor
   bool sealed_ = false;
   std::atomic<uint64_t> sent_bytes_{0};  // changed under mutex_
   uint64_t taken_seen_ = 0;              // an earlier taken_bytes_

@@ -23,7 +23,7 @@ namespace pipit {
 
 class CallbackBacklog {
  public:
-  // The allowance of a callback.
+  // The time budget of one callback.
   static constexpr int64_t kNsPerMessage = 50'000, kNsPerByte = 4;
   static constexpr int64_t kPatienceNs = 250'000'000;
   // Caps the time charged for one callback, because the operating system may have preempted the
@@ -43,7 +43,7 @@ class CallbackBacklog {
   }
   bool is_full() const { return state_ == State::full; }
   bool pauses_publishers() const { return is_full() || round_left_ > 0; }
-  // False also if there is no limit.
+  // Returns false if there is no limit.
   bool is_within_limit(size_t pending) const { return pending <= limit_ && limit_ != SIZE_MAX; }
   // Whether a full inbox may wait for the next turn. Publishers that cannot pause, such as streams, keep adding to it.
   bool has_headroom(size_t pending) const { return pending / 4 * 3 <= limit_; }
@@ -72,7 +72,7 @@ class CallbackBacklog {
   }
   // The sum of all sizes that were charged.
   uint64_t charged_bytes() const { return charged_bytes_; }
-  // Makes it a slow consumer.
+  // Marks the client as a slow consumer.
   void give_up() {
     state_ = State::slow;
     late_ns_ = 0;

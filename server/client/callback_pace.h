@@ -28,7 +28,7 @@ class CallbackPace {
     began_ns_ = now_ns;
     charged_ns_ = 0;
   }
-  // A callback of the client has taken `taken_ns`.
+  // Deducts the duration of one callback from the client's share.
   void charge(Share& share, int64_t taken_ns) {
     if (share.turn != turn_) share = {turn_, share_ns_};
     share.left_ns -= taken_ns;

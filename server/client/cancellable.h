@@ -24,8 +24,8 @@ void close_on_cancel(ClientLink& link, const std::shared_ptr<SubscriptionState>&
 
 // Cancellation::hold() of the current call.
 std::unique_lock<std::recursive_mutex> hold_cancellation();
-// Makes a request a step of the current call: if that is cancelled, the request is not sent, or is forgotten, and its
-// callback is not called. So a call that consists of requests needs nothing else. An error: it is cancelled already.
+// Ties a request to the current cancellation. After a cancel, the request is not sent or is forgotten, and its
+// callback does not run, so calls that consist of requests need no other hook. Fails if the call is already cancelled.
 Result<void> make_cancellable(ClientLink& link, RequestOrder& order, const char* where);
 
 }  // namespace pipit

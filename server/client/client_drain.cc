@@ -15,7 +15,7 @@ namespace {
 // request.
 constexpr std::chrono::milliseconds kDrainLook{2};
 
-// A call needs its subscription to finish. But a fetch that no handler waits for must take no further messages.
+// A call in progress keeps its subscription, except a fetch that no handler started: it must take no more messages.
 bool is_drained_with_client(const SubscriptionState& state) {
   const SubscriptionState::Own& own = state.own;
   return !own.takes_replies && (!own.of_call || (own.gives_back && !state.of_handler));

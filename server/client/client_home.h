@@ -30,7 +30,7 @@ class ClientHome {
   ClientHome& operator=(const ClientHome&) = delete;
   virtual ~ClientHome();
 
-  // Calls of the Client on this thread. The link has checked them.
+  // The Client's calls on the home thread. The link has validated their arguments.
   virtual Result<void> publish(const Outgoing& out, const char* where) = 0;
   virtual void subscribe(const std::shared_ptr<SubscriptionState>& state) = 0;
   // Applies a close(), drain() or close_after() of the subscription.
@@ -40,7 +40,7 @@ class ClientHome {
   void call_later(RequestOrder order);
   // Destroys the pending call `number` without running its callback.
   void forget(uint64_t number);
-  // Follow it by change().
+  // Starts to drain a subscription. Call change() afterwards.
   void begin_drain(SubscriptionState& state, RequestOrder order);
   virtual Result<void> flush_at_home(const char* where) = 0;
   virtual void close_at_home() = 0;
@@ -74,7 +74,7 @@ class ClientHome {
   // Schedules a turn for this client. A socket client runs in every turn anyway.
   virtual void make_due() {}
   virtual void before_callbacks() {}
-  // Called when the order `number` is due to call back. The home calls complete(), now or in a later turn.
+  // Called when the pending call `number` has its result. It must lead to complete(), now or in a later turn.
   virtual void on_due(uint64_t number) { complete(number); }
   virtual bool is_closing() const = 0;
   // The time at which this turn began, and the time after `delay_ns` from this moment.
@@ -117,10 +117,10 @@ class ClientHome {
   // Calls `call`, which may be null, between messages; as a callback of `of`, unless that is null.
   void call_soon(const std::function<void()>& call, SubscriptionState* of = nullptr);
 
-  // pending_request.cc. Sends the requests whose turn has come in api_window_, or `all` that wait there.
+  // In pending_request.cc. Sends the queued requests for which api_window_ has room, or `all` of them.
   void send_waiting_requests(bool all);
   bool is_pending(uint64_t number) const { return requests_.contains(number); }
-  // The reply with this subject had no room, so its request fails.
+  // Fails the request whose reply, with this subject, was dropped because the inbox was full.
   void drop_reply(std::string_view subject);
   // These two complete pending calls later, between messages, where callbacks may run. `text` must
   // be a string literal.

@@ -37,7 +37,7 @@ Result<void> ClientLink::send_message(const Outgoing& out, std::unique_ptr<Comma
     const CallQueue::Put put = calls_.put(out, other);
     if (put == CallQueue::Put::done) [[likely]]
       break;
-    // Nothing makes room until this job ends, and its answer must not be lost.
+    // The queue cannot empty until this job ends, and its acknowledgement must not be lost.
     if (other == nullptr && is_cut_off() && publish_later(out, where).ok()) break;
     PIPIT_TRY(wait_for_room(put, out.subject.size() + out.reply.size() + out.size(), timeout,
                             deadline, where));
@@ -75,7 +75,7 @@ Result<void> ClientLink::wait_for_room(CallQueue::Put refused, size_t size,
 Result<void> ClientLink::wait_for_socket(size_t size, std::chrono::milliseconds timeout,
                                          const char* where) {
   const bool may_wait = may_wait_for_room();
-  // Requests that the home has not taken yet count, too.
+  // Requests that are still in the CallQueue count, too.
   const auto has_room = [&] { return remote_->has_room(size, may_wait, calls_.bytes()); };
   if (has_room()) return {};
   const bool woken = may_wait && room_by(Clock::now() + std::min(bounded(timeout), kRoomPatience),

@@ -107,7 +107,7 @@ class Consumption : public std::enable_shared_from_this<Consumption> {
   bool is_paused() const;
   void resumed();
   void removed();
-  // Gives up the open requests, because they or their messages may be lost, and requests again.
+  // Abandons the open pull requests, which may be lost, and sends new ones.
   void recover();
   void give_up_requests();
   void refused(std::string_view subject);
@@ -170,7 +170,7 @@ class Consumption : public std::enable_shared_from_this<Consumption> {
   // `drains`: the messages that have arrived still go to the callback.
   void end_pushes(bool drains);
 
-  ClientLink& link_;  // owns the subscription, or its client does
+  ClientLink& link_;  // outlives the subscription
   Order order_;
   std::mutex on_end_mutex_;  // a Feed may cause end() while another thread closes the subscription
   const std::string inbox_;  // ends with a dot
@@ -184,9 +184,9 @@ class Consumption : public std::enable_shared_from_this<Consumption> {
   ConsumerConfig config_;                                // of the first ordered consumer
   int silent_looks_ = 0;   // calls of look_after() since a message or status has arrived
   bool may_skip_ = false;  // max_bytes could skip a message, so omit it while `reading_`
-  uint64_t round_ = 0;  // rises when the open requests are given up; their answers are then ignored
+  uint64_t round_ = 0;  // incremented to abandon the open requests and ignore their responses
   uint64_t consumer_seq_ = 0;    // of the last message
-  uint64_t stream_seq_ = 0;      // up to which nothing is left to deliver
+  uint64_t stream_seq_ = 0;      // all messages up to this sequence were delivered
   StoredTime stored_at_;         // of the latest message that the stream is known to have had
   StoredTime stream_created_;    // distinguishes streams of the same name
   std::string stream_identity_;  // also detects a restored stream; empty on nats-server
@@ -195,15 +195,15 @@ class Consumption : public std::enable_shared_from_this<Consumption> {
   bool looked_ = false;                 // look_after() was called
   bool began_ = false;                  // the server has shown that the consumer exists
   bool ended_ = false;
-  bool reading_;          // until on_read returns true
+  bool reading_;          // reading the existing messages, until on_read returns true
   uint64_t backlog_ = 0;  // messages that the ordered consumer has not delivered yet
 
   std::string id_;              // the name prefix of ordered consumers
   uint64_t created_ = 0;        // the number of requests to create one
-  std::string origin_;          // of the stream, if that is a mirror
+  std::string origin_;          // the origin stream, if this stream is a mirror
   uint64_t first_pending_ = 0;  // of the consumer, when it was created
   bool stream_fits_ = false;    // the client has room for all messages of the stream at once
-  // The first consumer is requested together with the description of the stream.
+  // Tracks the first consumer's creation while it runs in parallel with the stream info request.
   enum class Ahead : uint8_t { no, undescribed, described } ahead_ = Ahead::no;
   bool is_named_ = true;  // the request for a consumer has a name and the filter in its subject
   std::optional<Error> withheld_;  // why the other form of that request has failed
@@ -226,7 +226,7 @@ int64_t small_messages_window(const ClientLimits& limits);
 bool is_interruption(const JsApi& api, const js::PullStatus& status);
 // Whether JetStream returns this error during a leader election, or while a server is offline.
 bool is_temporary(const Error& error);
-// The error of a status that ends a typed call.
+// Converts a status that ends a pull request into an Error.
 Error pull_error(const js::PullStatus& status, const char* where);
 // Whether `answer`, to js::api::consumer_info(), says that the consumer or its stream does not exist.
 bool says_missing(const MessageView& answer);

@@ -77,9 +77,9 @@ class Fetch : public std::enable_shared_from_this<Fetch> {
   void refused(std::string_view subject);
   // Repeats a request that the server has lost.
   void ask_again();
-  // The consumer has no leader just now, or does not exist.
+  // Retries after an interruption: the consumer has no leader at the moment, or does not exist.
   void await_consumer();
-  // For a server that is silent: ends the fetch if the consumer does not exist.
+  // Called when the server does not respond. Ends the fetch if the consumer does not exist.
   void check_consumer();
   void describe_consumer() {
     (void)send_request(api_, js::api::consumer_info(stream_, consumer_), inbox_, kFetch);
@@ -160,7 +160,7 @@ void Fetch::learn_byte_limit() {
   const js::api::Request info = js::api::consumer_info(stream_, consumer_);
   const std::string hint = byte_limit_hint();
   if (link_.hints.has(hint) || is_avoided(api_, info)) return;
-  // The hint about `info` also keeps later fetches from asking in vain.
+  // The hint for `info` also stops later fetches from repeating a useless request.
   const auto on_info = [api = api_, info, hint](const Result<ConsumerInfo>& answer) {
     if (answer.ok() && takes_byte_limit(answer->config))
       api.link().hints.set(hint, true);

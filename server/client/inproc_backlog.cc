@@ -125,7 +125,7 @@ bool InprocClient::may_publish_ahead() const {
   // allowance is smaller.
   const size_t allowed =
       std::min(CallbackScope::here() ? most : most / 4, reactor_.memory().stall_size());
-  // A pause may span many slices, in which the receivers take what was published ahead.
+  // A pause may span many time slices, during which the subscribers consume what was published beyond it.
   return ahead_ <= allowed || (!pauses().has(Pause::congestion) && excess_of_awaited() <= allowed);
 }
 

@@ -15,7 +15,7 @@
 namespace pipit {
 namespace {
 
-// The stream itself answers these, in the order of its publishes.
+// The stream itself answers direct gets, in order with its publishes.
 constexpr std::string_view kDirectGet = "DIRECT.GET.";
 constexpr std::chrono::milliseconds kPublishPause{250};
 
@@ -52,7 +52,7 @@ Result<PubAck> read_publish_answer(Result<MessageView> reply, const char* where)
   return error;
 }
 
-// A publish that is sent again while no stream takes it: see PublishOptions::retries.
+// A publish that is retried after "no responders": see PublishOptions::retries.
 struct RetriedPublish {
   ClientLink& link;
   std::string subject, headers, payload;
@@ -157,7 +157,7 @@ Result<void> ask(const JsApi& api, const js::api::Request& request,
   PIPIT_TRY(api.check(where));
   const std::string subject = api.subject(request);
   const bool is_direct = request.endpoint.starts_with(kDirectGet);
-  // A server with JetStream answers these.
+  // A server with JetStream always answers these requests, so "no responders" means that it has none.
   const bool to_own_api =
       !is_direct && api.link().is_remote() && subject.starts_with(js::api::kPrefix);
   return api.link().request(

@@ -29,13 +29,13 @@ class JsApi {
 
   ClientLink& link() const { return *link_; }
   std::string subject(const js::api::Request& request) const;
-  // The subject by which a message to a key of a bucket reaches this domain.
+  // Returns the subject on which a key-value write reaches this domain.
   std::string key_subject(std::string subject) const;
   // Errc::not_built: the in-process server has no JetStream. invalid_argument: the domain or prefix
   // is not valid.
   Result<void> check(const char* where) const;
   bool has_domain() const { return !domain_.empty(); }
-  // Whether it is in another process. Requests and answers can then be lost, and its server can stop and come back.
+  // Whether JetStream runs in another process. Requests and responses can then be lost, and the server can restart.
   bool is_distant() const { return link_->is_remote() || !domain_.empty(); }
   // Whether its server is known to be older than nats-server 2.10.
   bool is_before_2_10() const;
@@ -100,7 +100,7 @@ Result<void> publish_to_stream(const JsApi& api, std::string_view subject, std::
                                std::chrono::milliseconds timeout, JetStream::OnPubAck then,
                                const char* where);
 
-// Makes the settings of an update from those that the stream has.
+// Computes a stream's new configuration from its current one.
 using StreamChange = std::function<StreamConfig(const StreamConfig& current)>;
 // Fetches the configuration of the stream `config.name`, and updates the stream with the result of
 // `change`. If fetching is not permitted, or `change` is null, it sends `config`.
@@ -123,7 +123,7 @@ Result<void> check_filters(const JsApi& api, const std::vector<std::string>& fil
                            const char* where);
 // The filter that becomes a part of the subject of the request for this consumer; empty: none.
 std::string_view filter_in_subject(const ConsumerConfig& config);
-// `deliver`, or if that is the default, what `start_seq` or `start_time` ask for.
+// The effective deliver policy: `deliver`, unless it is the default and `start_seq` or `start_time` is set.
 DeliverFrom deliver_of(const ConsumerConfig& config);
 
 // Which request is tried first for a stored message.
@@ -136,12 +136,12 @@ enum class FirstGet : uint8_t {
 // Errc::denied: the user lacks permission for every form of the request.
 Result<void> check_right_to_read(const JsApi& api, std::string_view stream,
                                  const js::MessageGetRequest& query, const char* where);
-// The one message that `query` asks for.
+// Reads the one message that `query` selects.
 Result<void> read_from_stream(const JsApi& api, std::string_view stream,
                               const js::MessageGetRequest& query, FirstGet first,
                               std::chrono::milliseconds timeout,
                               std::function<void(Result<StoredMessage>)> then, const char* where);
-// The message with that sequence; 0: the last of `subject`.
+// Reads the message with sequence `seq`, or the last one on `subject` if `seq` is 0.
 Result<void> read_from_stream(const JsApi& api, std::string_view stream, uint64_t seq,
                               std::string_view subject, FirstGet first,
                               std::chrono::milliseconds timeout,

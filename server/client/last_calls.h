@@ -21,9 +21,9 @@ class LastCalls {
   LastCalls(const LastCalls&) = delete;
   LastCalls& operator=(const LastCalls&) = delete;
 
-  // For a stop. Calls `done` when their messages are on the way to the other reactors; perhaps in this call. Call it once.
+  // For a server stop. Calls `done`, possibly inline, once the calls' messages are posted to the other reactors. Call it once.
   void run_all(std::function<void()> done);
-  // For a reactor that nobody runs any more: waits for nothing, and runs no callback.
+  // For an abandoned reactor: runs the calls without waiting, and runs no callback.
   void run_at_once();
   // For lame duck mode: also awaits the callbacks of the messages that have arrived, and then closes each client. Does nothing
   // after a stop has begun.

@@ -18,8 +18,8 @@ class LastPurges {
 
   // Ends the transfers of a client in `account`.
   void send(const Account& account, OpenTransfers& transfers);
-  // Ends those of all clients. Calls `done` when every purge is answered or has waited for 2 to 3 seconds; perhaps in
-  // this call. Call it once.
+  // Ends the transfers of all clients. Calls `done`, possibly inline, when every purge is answered
+  // or has waited for 2 to 3 seconds. Call it once.
   void send_all(std::function<void()> done);
 
  private:

@@ -1,4 +1,4 @@
-// OpenTransfers: what the transfers of objects of one client share with its connection. On the client's home.
+// OpenTransfers: the state that one client's object transfers share with its connection. Home thread only.
 #pragma once
 #include <cstdint>
 #include <map>

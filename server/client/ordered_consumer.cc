@@ -143,7 +143,7 @@ void Consumption::stream_found(const MessageView& message) {
   ahead_ = Ahead::described;
 }
 
-// The sequences of another stream say nothing about which messages are new.
+// Detects a recreated stream, whose sequences do not show which messages are new.
 bool Consumption::is_same_stream(const StreamInfo& stream, StoredTime first_stored) const {
   if (stream.last_seq < stream_seq_) return false;
   // Replicas of one stream may report different creation times, but all precede its messages.
@@ -211,7 +211,7 @@ void Consumption::consumer_created(const MessageView& message, bool is_current) 
   const auto info = read_answer(message, read_consumer_info);
   // A repeated request makes a second consumer.
   if (!is_current || !consumer_.empty()) return info.ok() ? delete_consumer(info->name) : void();
-  // An import may have only one form of the request.
+  // An account import may cover only one form of the request.
   if (message.status() == "503" && !began_) return creation_withheld(info.error());
   if (!info.ok()) return not_created(info.error());
   consumer_ = info.value().name;
@@ -247,7 +247,7 @@ void Consumption::consumer_created(const MessageView& message, bool is_current) 
       config_.deliver = DeliverFrom::sequence;
       config_.start_seq = last_seq_ + 1;
     }
-    // First, because the program's callbacks may need a lock that a thread in begin_and_wait() holds.
+    // on_start comes first, because the program's callbacks may need a lock that a thread in begin_and_wait() holds.
     if (order_.on_start) order_.on_start({});
     beginning_ = Beginning{info.value().pending, last_seq_};
     if (has_overtaken)
@@ -332,7 +332,7 @@ void Consumption::delete_consumer(const std::string& name) {
       [](const Result<MessageView>&) {}, kCall);
 }
 
-// While a server of a cluster is away, its peers refuse new consumers for many reasons.
+// While a cluster member is offline, its peers reject new consumers with many different errors.
 void Consumption::not_created(const Error& error) {
   // A consumer that this consumption has replaced may still count towards the limit.
   const bool is_in_the_way =

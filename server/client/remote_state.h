@@ -1,4 +1,4 @@
-// RemoteState: what the ClientLink of a client over a socket shares with its home, besides the queue of calls.
+// RemoteState: the state that a socket client's ClientLink shares with its home thread, besides the CallQueue.
 //
 // Other threads write their publishes here as the text that goes on the wire, so the home does no work for each
 // message. Each command in the CallQueue notes published(), and the home takes the text up to there before it runs the
@@ -34,16 +34,16 @@ class RemoteState {
     if (!is_connected()) return unsent + std::max<size_t>(size, 1) <= reconnect_buffer_;
     return unsent == 0 || unsent + size <= (may_wait ? send_ahead_ : max_pending_);
   }
-  // [any thread] The error of a call that has found no room.
+  // [any thread] The error for a call that finds the send buffer full.
   Error full_error(const char* where) const;
   // [any thread] Copies the message, and frees `out.owned`.
   void publish(const Outgoing& out);
   // [any thread] The bytes of all publish() so far.
   uint64_t published() const { return published_.load(std::memory_order_acquire); }
 
-  // [home] Moves the text up to the position `until` to `out`. False: there was none.
+  // [home] Moves the published bytes up to position `until` to `out`. Returns false if there were none.
   bool take(uint64_t until, WireText& out);
-  // [home] Call this when the home's own text has changed.
+  // [home] Call this whenever the home thread's send buffer `out` has changed.
   void count_unsent(const WireText& out) {
     gone_.store(taken_ - out.publish_bytes(), std::memory_order_release);
   }
@@ -56,14 +56,14 @@ class RemoteState {
 
   // Runs `body` on the home thread, which is started here. Errc::io: the system has no thread left.
   Result<void> start_home(std::function<void()> body);
-  // [any thread but the home] Waits for the end of the home thread.
+  // [any other thread] Joins the home thread.
   void join_home();
 
  private:
   const size_t max_pending_, send_ahead_, reconnect_buffer_;
   net::SlabPool slabs_;
   std::atomic<bool> connected_{false};
-  // Unsent bytes are published_ minus gone_, modulo 2^64: the home publishes, too.
+  // The unsent bytes are published_ minus gone_, modulo 2^64, because the home thread also publishes.
   std::atomic<uint64_t> published_{0}, gone_{0};
   uint64_t taken_ = 0;  // the part of published_ that the home thread has taken
 
@@ -71,7 +71,7 @@ class RemoteState {
   WireText text_{slabs_};
   mutable std::mutex status_mutex_;
   ClientStatus status_;
-  std::mutex thread_mutex_;  // the home never takes it
+  std::mutex thread_mutex_;  // the home thread never locks it
   std::thread home_;
 };
 

@@ -38,7 +38,7 @@ class UnansweredJobs {
   }
 
  private:
-  std::atomic<bool> has_any_{false};  // spares other acknowledgements the lock
+  std::atomic<bool> has_any_{false};  // lets other acknowledgements skip the lock
   std::mutex mutex_;
   std::set<std::string, std::less<>> replies_;
 };

@@ -36,7 +36,7 @@ class AwaitedResult {
   ClientLink& link_;
   const std::shared_ptr<std::optional<Result<T>>> got_ =
       std::make_shared<std::optional<Result<T>>>();
-  // The start of a call may wait for room.
+  // The timeout includes the time that starting the call waits for room in the queue.
   const std::chrono::steady_clock::time_point began_ = std::chrono::steady_clock::now();
 };
 

@@ -11,7 +11,7 @@
 namespace pipit {
 namespace {
 
-// The verb, two sizes, blanks and line ends.
+// The verb, two sizes, spaces and line breaks.
 constexpr size_t kPublishFraming = 64;
 
 char* put_word(char* at, std::string_view word) {

@@ -21,7 +21,7 @@ class WireText {
 
   // Appends PUB or HPUB, and returns its size.
   size_t add_publish(const Outgoing& out);
-  // Appends whole lines that mean nothing to another connection, such as SUB and PING.
+  // Appends whole lines that apply only to the current connection, such as SUB and PING.
   void add_control(std::string_view lines);
   // Appends the first `size` bytes of `from`, and removes them there. They end between two operations.
   void take_from(WireText& from, size_t size);
@@ -38,7 +38,7 @@ class WireText {
  private:
   struct Piece {
     net::SlabRef slab;
-    char* begin;  // of an operation
+    char* begin;  // the start of a protocol operation
     size_t size;
     bool is_publish;
   };
@@ -51,7 +51,7 @@ class WireText {
   net::SlabRef slab_;
   size_t used_ = 0;  // of slab_
   std::deque<Piece> pieces_;
-  size_t popped_ = 0;  // of the first piece
+  size_t popped_ = 0;  // bytes of the first piece that were written
   size_t size_ = 0, publish_bytes_ = 0;
 };
 

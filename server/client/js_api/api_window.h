@@ -1,4 +1,4 @@
-// ApiWindow: limits how many requests of the JetStream API one client has at the server.
+// ApiWindow limits how many JetStream API requests one client has in flight.
 //
 // The server drops all waiting requests of an account when there are too many. A client that sends them in a loop
 // would lose them, so further requests wait here, in their order. Owned by an InprocClient or JsApiClient, on its reactor.
@@ -28,13 +28,13 @@ class ApiWindow {
     never,  // the waiting requests would take more than `max_bytes`
   };
 
-  // `size`: how many requests may be at the server.
+  // `size`: the maximum number of requests in flight.
   explicit ApiWindow(size_t size) : size_(size) {}
 
   Turn enter(uint64_t number, const Outgoing& request, size_t max_bytes);
   // Queues a request without checking the memory limit.
   void push(Call call);
-  // Call this when any request of the client has got its answer, or was given up.
+  // Call this when any request of the client was answered or abandoned.
   void leave(uint64_t number) { std::erase(open_, number); }
   size_t waiting() const { return waiting_.size(); }
   bool has_waiting() const { return !waiting_.empty(); }

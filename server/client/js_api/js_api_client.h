@@ -28,7 +28,7 @@ class JsApiClient final : public InternalEndpoint {
  public:
   struct Answer {
     std::string_view subject, reply, headers, body;
-    // Of a message that a consumer has delivered; all 0 for other answers.
+    // The position of a consumer's delivery; all zero for other responses.
     js::AckPlace place() const { return js::parse_ack_subject(reply).value_or(js::AckSubject()); }
   };
   // `answer` is null after a timeout or when JetStream stops, and is valid only during the call.
@@ -42,14 +42,14 @@ class JsApiClient final : public InternalEndpoint {
 
   struct Pull {
     std::string stream, consumer;
-    int64_t most = 0;        // messages
+    int64_t most = 0;        // the maximum number of messages
     int64_t timeout_ns = 0;  // for each answer
     // Called inside a delivery. False: no further message is wanted.
     std::function<bool(const Answer& message)> take;
     // Called like Done. True: the consumer had no more messages. Errc::closed: its server stops.
     std::function<void(const Result<bool>& is_drained)> done;
     std::string api_prefix = std::string(js::api::kPrefix);
-    int64_t wait_ns = 0;  // for new messages
+    int64_t wait_ns = 0;  // how long to wait for new messages
   };
 
   struct Setup {
@@ -74,7 +74,7 @@ class JsApiClient final : public InternalEndpoint {
   int64_t patience_ns() const;
   // How long the last answered ask() took across the link; 0 without Setup::send_probe.
   int64_t link_latency_ns() const { return link_latency_ns_; }
-  size_t calls() const { return window_.waiting(); }  // of call() that wait for their turn
+  size_t calls() const { return window_.waiting(); }  // call() requests that are still queued
 
   // Call the methods below on the reactor, outside of deliveries.
 

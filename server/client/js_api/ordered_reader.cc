@@ -87,7 +87,7 @@ void OrderedReader::open(int64_t most, JsApiClient::Done done) {
                     std::move(opened));
 }
 
-// Pulls have no max_bytes, for which nats-server may skip a message.
+// Pulls set no max_bytes, because that can make nats-server skip a message.
 void OrderedReader::pull(int64_t most, JsApiClient::Done done) {
   const auto weak = weak_from_this();
   api_.pull({what_.stream, consumer_, most, api_.timeout_ns(),
@@ -118,7 +118,7 @@ bool OrderedReader::on_message(const JsApiClient::Answer& message) {
 void OrderedReader::on_pulled(const Result<bool>& is_drained, const JsApiClient::Done& done) {
   if (!is_drained.ok()) return fail(is_drained.error(), done);
   if (*is_drained && !last_seq_) pending_ = 0;
-  // The last messages were deleted, skipped or lost on the way. A new consumer finds out which.
+  // The last messages were deleted, skipped or lost in transit. A new consumer finds out which.
   const bool is_short =
       *is_drained && (pending_ > 0 || (last_seq_ > older_seq_ && last_seq_ >= next_seq_));
   if (has_lost_ || (is_short && pending_ > 0 && deliveries_ == 0))

@@ -66,7 +66,7 @@ class OrderedReader : public std::enable_shared_from_this<OrderedReader> {
   uint64_t older_seq_ = 0;  // messages up to this one are older than the consumer
   uint64_t gap_seq_ = 0;    // the start of its first gap since nothing was pending; 0: none
   bool has_lost_ = false, has_jumped_ = false;
-  bool follows_jump_ = false;  // it replaces a consumer that had jumped
+  bool follows_jump_ = false;  // it replaces a consumer that had skipped ahead
 };
 
 using ReadPause = std::function<void(std::function<void()> go_on)>;

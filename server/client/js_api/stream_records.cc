@@ -41,7 +41,7 @@ constexpr JsErr kConflicts[] = {
     JsErr{10105}  // nats-server: a consumer of this name exists and is active
 };
 
-// Not all errors about something that is not there have the code 404.
+// Not all "not found" errors have the code 404.
 bool is_missing(const js::ApiError& error) {
   return error.code == kNotFound || error.is(JsErr::sequence_not_found) ||
          error.is(JsErr::consumer_does_not_exist) ||

@@ -17,7 +17,7 @@ namespace pipit {
 
 inline constexpr auto kNoMessageFound = static_cast<uint16_t>(js::JsErr::no_message_found);
 
-// An error that JetStream answered with, sorted into an Errc.
+// Converts a JetStream API error into an Error with the matching Errc.
 Error to_error(js::ApiError error, const char* where);
 
 std::string write_stream_config(const StreamConfig& config);
@@ -44,7 +44,7 @@ Result<uint64_t> read_purged(std::string_view body, const char* where);
 // The server's timestamp in a stream info response. Servers before 2.10 send none, which yields the
 // epoch.
 Result<StoredTime> read_answer_time(std::string_view body, const char* where);
-// When the first and the last message were stored, by an answer that describes a stream with messages.
+// The times of a stream's first and last message, from the stream info of a non-empty stream.
 struct StoredSpan {
   StoredTime first, last;
 };

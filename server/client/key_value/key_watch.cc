@@ -249,7 +249,7 @@ std::vector<std::string> keys_with_value(std::vector<KeyValueEntry> entries) {
       last.push_back(&*entry);
   std::vector<std::string> keys;
   keys.reserve(last.size());
-  // Texts are copied, as `seen` refers to them.
+  // The keys are copied instead of moved, because `seen` refers to them.
   for (auto entry = last.rbegin(); entry != last.rend(); ++entry) keys.push_back((*entry)->key);
   return keys;
 }

@@ -28,7 +28,7 @@ class KeyWatch {
   // `prefix`: the common beginning of the subjects of all keys.
   KeyWatch(std::string prefix, WatchOptions options, KeyValue::OnEntry on_entry);
 
-  // `takes_filters`: the server allows more than one. Otherwise the watch itself leaves out the other keys.
+  // `takes_filters`: the server supports several filters. Otherwise the watch filters the keys itself.
   ConsumerConfig consumer(bool takes_filters) const;
   const JetStream::OnEnd& on_end() const { return options_.on_end; }
   void begin(const Consumption::Beginning& beginning);
@@ -57,13 +57,13 @@ class KeyWatch {
   size_t keys_at_end_ = 0;   // different keys at the last reached_end()
   int vain_tries_ = 0;
   bool current_ = false;
-  bool is_resumed_ = false;     // the entries may be more than Beginning::pending has counted
+  bool is_resumed_ = false;     // there may be more entries than Beginning::pending counted
   std::vector<uint64_t> keys_;  // hashes, one for each entry until it is current
   uint64_t count_keys_at_ = 0;
   KeyValueEntry entry_;
 };
 
-// The consumption that feeds a KeyWatch with these arguments, which the caller has checked.
+// Builds the Consumption::Order for a KeyWatch. The caller has validated the arguments.
 Consumption::Order order_of_watch(const JsApi& api, const std::string& stream,
                                   const std::string& prefix, WatchOptions options,
                                   KeyValue::OnEntry on_entry);

@@ -29,7 +29,7 @@ struct Content {
   // The steps.
   // Fills `chunk` with up to `chunk_size` bytes. After the last byte it sets `at_end` and `digest`.
   Result<void> read_chunk();
-  // Passes `chunk` on. With `at_end` it first compares all bytes with `size` and `digest`.
+  // Writes `chunk` to the sink. With `at_end` it first verifies the object's `size` and `digest`.
   Result<void> write_chunk();
   // After the last chunk: renames the temporary file to its final name, and then does what
   // release() does.
@@ -37,7 +37,7 @@ struct Content {
   // Closes the file and destroys the program's callbacks. Reading and writing fail from then on.
   Result<void> release();
 
-  // Calls `callback`, which may be null, if the last step has moved bytes. An error: it cancels the transfer.
+  // Reports progress to `callback`, which may be null, if the last step moved bytes. Fails if the callback cancels.
   Result<void> report(const OnProgress& callback) const;
   std::string finish_digest();
 
@@ -51,7 +51,7 @@ struct Content {
   std::string chunk;
   size_t chunk_size = 0;
   bool at_end = false;
-  uint64_t bytes = 0;  // so far
+  uint64_t bytes = 0;  // transferred so far
   uint64_t size = 0;   // of the object; 0: not known
   uint64_t max_size = UINT64_MAX;
   std::string digest;

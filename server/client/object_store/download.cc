@@ -1,4 +1,4 @@
-// A get: follows links, and reads chunk after chunk.
+// An object download: follows links, and reads the chunks in order.
 //
 // It has two ways to the chunks, and changes to the other one where one is denied or stalls. Both go on after last_seq_.
 // - Each chunk is requested by itself, while the one before is written. A slow sink then holds two chunks at most, and the

@@ -49,7 +49,7 @@ std::shared_ptr<Transfer> erase_transfer(const StatePointer& store, std::string_
       {store, std::string(name), std::make_shared<Content>(), "ObjectStore::erase"});
 }
 
-// Nothing for a message that describes no object, such as the marker of an expired one.
+// Returns nullopt for an entry without object metadata, such as the marker of an expired object.
 std::optional<ObjectInfo> object_of_entry(const KeyValueEntry& entry) {
   return read_description(entry.value, entry.revision, entry.time);
 }

@@ -104,7 +104,7 @@ StreamConfig store_stream(const ObjectStoreConfig& config) {
 
 StreamConfig changed_store_stream(StreamConfig stream, const ObjectStoreConfig& config) {
   stream.description = config.description;
-  // The server refuses a window that is longer than max_age, and chooses one for 0.
+  // The server rejects a duplicate window above max_age, and chooses a default for 0.
   if (config.ttl.count() > 0 && stream.duplicate_window > config.ttl) stream.duplicate_window = {};
   stream.max_age = config.ttl;
   stream.max_bytes = config.max_bytes;

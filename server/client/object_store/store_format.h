@@ -17,7 +17,7 @@ namespace pipit {
 
 inline constexpr std::string_view kObjectStreamPrefix = "OBJ_";
 
-// What transfers have to know of the stream of a store.
+// The properties of a store's stream that transfers need.
 struct StoreLayout {
   explicit StoreLayout(const StreamConfig& config);
 

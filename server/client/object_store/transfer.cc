@@ -267,7 +267,7 @@ void Transfer::run(Content::Step step) {
     }
   }
   if (handed_over) return;
-  // In a turn of its own, so that other clients run between the chunks.
+  // Runs the step in a later turn, so that other clients run between the chunks.
   call_later(kAtOnce, [task, &link] {
     if (!link.closed()) task();
   });

@@ -27,10 +27,10 @@
 
 namespace pipit {
 
-// The last message on the subject of an object's description.
+// The latest message on an object's metadata subject.
 struct StoredDescription {
   uint64_t revision = 0;           // 0: there is no message
-  std::optional<ObjectInfo> info;  // nothing: there is none, or it describes no object
+  std::optional<ObjectInfo> info;  // nullopt: no message, or invalid metadata
 
   // Errc::not_found, also for a deleted object; Errc::io if the message describes no object.
   Result<ObjectInfo> object(const char* where) &&;
@@ -63,9 +63,9 @@ class Transfer : public std::enable_shared_from_this<Transfer> {
  protected:
   explicit Transfer(Order order);
 
-  // [any thread] Checks what can be known before the first request.
+  // [any thread] Validates the arguments before the first request.
   virtual Result<void> check() { return {}; }
-  // The answer to the first request, and to describe().
+  // Receives the object's metadata, at the start and after each describe().
   virtual void described(Result<StoredDescription> found) = 0;
   // Not called after finish().
   virtual void step_done(Result<void> result) = 0;
@@ -89,14 +89,14 @@ class Transfer : public std::enable_shared_from_this<Transfer> {
                  [self = static_cast<Self*>(this), then](const Error& why) { (self->*then)(why); });
     return {};
   }
-  // Waits as for the answer to a request: calls `fail` if answered() does not get the returned number in time.
+  // Starts a timeout as for a request: calls `fail` unless answered() gets the returned number in time.
   uint64_t expect_message(std::function<void(const Error&)> fail);
   void answered(uint64_t number);
-  // An error: the transfer is cancelled, or the client is closed.
+  // Fails if the transfer was cancelled or the client is closed.
   Result<void> check_wanted() const;
-  // Reads the description of `name_` in `layout_`.
+  // Requests the metadata of the object `name_` in the store `layout_`.
   void describe();
-  // One step at a time.
+  // Runs a step of the Content. Only one may run at a time.
   void run(Content::Step step);
   bool is_running() const { return running_; }
   // If `error` says that a queue is full, calls `again` a little later and returns true. It gives up when nothing has
@@ -120,7 +120,7 @@ class Transfer : public std::enable_shared_from_this<Transfer> {
   const std::shared_ptr<ObjectStoreState> store_;
   const std::shared_ptr<Content> content_;
   const char* const where_;
-  // A get changes these two when it follows a link.
+  // The store and the object's name. A download changes both when it follows a link.
   StoreLayout layout_;
   std::string name_;
   bool winding_up_ = false;  // the remaining requests only clean up

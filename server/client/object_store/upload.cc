@@ -1,4 +1,4 @@
-// A put and an erase: store the chunks, replace the description, remove the old chunks.
+// Uploads and deletions: store the chunks, replace the metadata, and remove the old chunks.
 //
 // The new metadata is stored only if the old metadata is still the latest. Each of several
 // concurrent puts therefore knows which object it replaced, and leaves no orphaned chunks.
@@ -33,7 +33,7 @@ constexpr size_t kDefaultChunkSize = size_t{128} << 10;
 constexpr size_t kRoomForChunkHeaders = 1024;
 // Limits of the chunks that wait for their acknowledgement.
 constexpr size_t kUploadWindowBytes = size_t{1} << 20, kUploadWindowChunks = 64;
-// To a distant store, one window takes one round trip.
+// The window for a remote store, where each window costs one round trip.
 constexpr size_t kDistantWindowBytes = size_t{16} << 20, kDistantWindowChunks = 512;
 constexpr std::chrono::milliseconds kNoStreamRetry{100};
 constexpr int kMaxDescriptionConflicts = 100;
@@ -76,7 +76,7 @@ class ObjectUpload final : public Transfer {
       const ObjectInfo* now = found.ok() && found.value().info ? &*found.value().info : nullptr;
       if (now != nullptr && now->id == info_.id && now->deleted == erases())
         return committed(now->revision);
-      // The description may still arrive, so the chunks have to stay.
+      // The metadata may still be stored, so its chunks must stay.
       return finish(std::move(*unsure_));
     }
     if (!found.ok()) return fail(found.take_error());
@@ -266,7 +266,7 @@ class ObjectUpload final : public Transfer {
   bool is_taken_ = false;  // the stream has stored a chunk
   bool purges_first_ = false;
   std::optional<Error> failure_;
-  std::optional<Error> unsure_;  // the description was sent, and no answer came
+  std::optional<Error> unsure_;  // the metadata was sent, but not acknowledged
 };
 
 }  // namespace

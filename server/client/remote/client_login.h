@@ -15,7 +15,7 @@ struct Greeted {
   std::string connect;
 };
 
-// It blocks, so no event loop may call it.
+// Connects and reads INFO. It blocks, so do not call it on an event loop.
 Result<Greeted> dial_as_client(Dialer& dialer, const LeafUrl& url, const ConnectOptions& options);
 
 // The Error for the text of a server's -ERR, without its quotes.

@@ -1,4 +1,4 @@
-// pipit::connect(): checks the options, and starts the home of a client over a socket.
+// pipit::connect(): validates the options, and starts the thread of a socket client.
 #include "pipit/connect.h"
 
 #include <algorithm>
@@ -87,7 +87,7 @@ Result<void> check_connect_options(const ConnectOptions& options) {
 // The limits that apply until the server's INFO arrives.
 std::shared_ptr<ClientLimits> first_limits(const ConnectOptions& options) {
   Options server;
-  server.jetstream.enabled = true;  // a request will tell
+  server.jetstream.enabled = true;  // assumed until a request shows otherwise
   auto limits = std::make_shared<ClientLimits>(server, AccountLimits());
   limits->max_pending = options.max_pending;
   limits->max_control_line = options.max_control_line;

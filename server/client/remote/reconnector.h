@@ -15,7 +15,7 @@ namespace pipit {
 
 class Reconnector final : private net::Timer {
  public:
-  // All three outlive it.
+  // The three arguments must outlive this object.
   Reconnector(net::Loop& loop, net::TimerHeap& timers, const ConnectOptions& options)
       : loop_(loop), timers_(timers), options_(options) {}
   // Cancels the attempt, and waits for its thread.
@@ -24,7 +24,7 @@ class Reconnector final : private net::Timer {
   // Starts an attempt after the pause; take the previous result first. The loop wakes when the
   // attempt ends.
   void dial_after(int64_t pause_ns, LeafUrl url);
-  // The result of the attempt, once; nullopt: there is none yet.
+  // Takes the result of the attempt. Returns nullopt while there is none.
   std::optional<Result<Greeted>> take_result();
   // The login after the last attempt has failed, so the next attempt prefers the host's other addresses.
   void skip_address() { dialer_.skip_address(); }

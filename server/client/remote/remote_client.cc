@@ -94,7 +94,7 @@ void RemoteClient::prepare_sleep() {
       (connection_ != nullptr && (connection_->failure() || connection_->can_send()));
   const bool busy = has_work || !setup_.doorbell->prepare_sleep();
   setup_.loop.do_not_sleep(busy);
-  // A timer that comes too early costs one turn, which is less than moving it for each request.
+  // An early timer costs one turn, which is cheaper than rearming it for each request.
   if (busy || due_ns >= wakes_ns_) return;
   wakes_ns_ = due_ns;
   setup_.loop.arm_timer(std::max<int64_t>(due_ns - net::Loop::now_ns() + kNsPerMs - 1, 0) /
@@ -279,7 +279,7 @@ void RemoteClient::begin_close() {
 bool RemoteClient::has_closed() {
   if (!is_connected()) return true;
   if (connection_->pongs() < last_ping_) return false;
-  // The server has the chunks before it gets their purge.
+  // Purges are sent only after the server has confirmed the chunks that they remove.
   if (!has_published_)
     for (const auto& [number, purge] : std::exchange(last_purges_, {}))
       send_copy({.subject = purge.subject, .reply = link_->make_inbox(), .bytes = purge.body});

@@ -55,7 +55,7 @@ class RemoteClient final : public ClientHome, private ServerConnection::Events {
   void change(SubscriptionState& state) override;
   std::vector<std::shared_ptr<SubscriptionState>> live_subscriptions() const override;
   Result<void> flush_at_home(const char* where) override;
-  void close_at_home() override {}  // the turn looks at the link
+  void close_at_home() override {}  // turn() notices that the link is closed
   void send_now() override;
   uint64_t bulk_bytes() override;
   void report_failure(const Error& error) override { report_error(error); }
@@ -97,9 +97,9 @@ class RemoteClient final : public ClientHome, private ServerConnection::Events {
   void on_info() override;
   void on_server_error(const Error& error) override;
 
-  // remote_client.cc: the turn, and the life of connections.
+  // remote_client.cc: the event loop's turn, and the connection life cycle.
   void turn();
-  // Writes a portion of out_. False: the socket took nothing.
+  // Writes some of the outgoing bytes. Returns false if the socket accepted none.
   bool send();
   void prepare_sleep();
   bool is_connected() const { return connection_ != nullptr && connection_->is_logged_in(); }
@@ -117,7 +117,7 @@ class RemoteClient final : public ClientHome, private ServerConnection::Events {
   void report_error(const Error& error);
   void run_reports();
   void begin_close();
-  // Ends the connection of a client that closes, if the server has taken nothing for `timeout`.
+  // During close(), fails the connection if the server has read nothing for `timeout`.
   void check_progress();
   // Advances a close(). Returns true once the server has confirmed everything, or the connection is
   // lost.
@@ -133,7 +133,7 @@ class RemoteClient final : public ClientHome, private ServerConnection::Events {
   void send_subscription(Subscribed& subscribed);
   void send_max(const Subscribed& subscribed);
   void renew_subscriptions();
-  // `awaits_rest`: messages that are on their way still go to the inbox.
+  // With `awaits_rest`, messages that are still in flight are delivered to the inbox.
   void end_subscription(uint64_t sid, bool awaits_rest);
   void release_endings(uint64_t pong);
   void refuse_subscriptions(std::string_view error);
@@ -153,10 +153,10 @@ class RemoteClient final : public ClientHome, private ServerConnection::Events {
   // Times the login, then the PING interval, and finally close().
   MemberTimer<RemoteClient> timer_{*this, &RemoteClient::on_timer};
   int64_t now_ns_ = net::Loop::now_ns(), connected_ns_ = 0;
-  int64_t wakes_ns_ = net::TimerHeap::kNever;  // by the timer of the loop
+  int64_t wakes_ns_ = net::TimerHeap::kNever;  // when the loop's timer fires
   ClientStatus status_;
   bool has_connected_ = false;
-  bool with_tls_ = false;             // connection_ has it
+  bool with_tls_ = false;             // connection_ uses TLS
   std::optional<Error> first_error_;  // the most informative error of connect()
   std::deque<std::function<void()>> reports_;
 

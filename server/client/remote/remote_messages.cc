@@ -12,7 +12,7 @@
 namespace pipit {
 namespace {
 
-// After callbacks have run for so long, the socket has its turn.
+// The time slice of callbacks, after which the client serves its socket.
 constexpr int64_t kCallbacksNs = 2 * kNsPerMs;
 constexpr uint64_t kCallbacksPerClock = 16;
 // Callbacks that fill a slice with fewer calls are much slower than reading.
@@ -30,7 +30,7 @@ void RemoteClient::take_calls() {
   for (uint64_t left = count; left > 0; --left) {
     make_changes();
     Command* const command = calls.front();
-    if (command == nullptr) break;  // the destructor of a callback has published, and taken them
+    if (command == nullptr) break;  // a callback's destructor has published, which ran the rest
     if (shared_.take(command->other->published_before, out_)) has_published_ = true;
     run_command(*command);
     calls.pop();
@@ -61,7 +61,7 @@ void RemoteClient::send_command(Command& command) {
 
 void RemoteClient::give_back(std::string_view reply) {
   if (!reply.starts_with(js::kAckPrefix) || !shared_.has_room(reply.size(), false)) return;
-  make_changes();  // as long as the subscription is there the consumer may deliver to it again
+  make_changes();  // unsubscribe first, or the consumer may redeliver to this subscription
   send_copy({.subject = reply, .bytes = js::kUnseenNak});
 }
 

@@ -90,7 +90,7 @@ void ServerConnection::handle(proto::LeafEvent event) {
         info->lame_duck = info->lame_duck || info_.lame_duck;
         if (info->client_id == 0) info->client_id = info_.client_id;
         if (info->client_urls.empty()) info->client_urls = std::move(info_.client_urls);
-        info->headers = info_.headers;  // CONNECT has settled that
+        info->headers = info_.headers;  // CONNECT has already negotiated headers
         info_ = std::move(*info);
         if (logged_in_) events_.on_info();
         return;

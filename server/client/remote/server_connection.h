@@ -44,7 +44,7 @@ class ServerConnection final : private net::StreamHandler {
   const std::optional<Error>& failure() const { return failure_; }
   void fail(Errc code, std::string_view why, int sys_errno = 0);
 
-  // Writes a portion of the text. False: the socket took nothing.
+  // Writes some of the outgoing bytes. Returns false if the socket accepted none.
   bool send();
   // Whether send() would write more without another event of the socket.
   bool can_send() const { return !is_full_ && login_.size() + (logged_in_ ? out_.size() : 0) > 0; }
@@ -89,7 +89,7 @@ class ServerConnection final : private net::StreamHandler {
   uint64_t pings_ = 0, pongs_ = 0;
   int pings_out_ = 0;
   uint64_t written_ = 0;
-  uint64_t bulk_read_ = 0, bulk_delivered_ = 0;  // since take_bulk_bytes(), and at it
+  uint64_t bulk_read_ = 0, bulk_delivered_ = 0;  // the state of take_bulk_bytes()
   uint64_t pong_ends_ = 0;  // the value of written_ at which our last PONG is sent
 };
 

@@ -26,7 +26,7 @@ class ServerPool {
   // Whether the last failure has ended a round.
   bool begins_round() const { return left_ == servers_.size(); }
 
-  // The current server has accepted the login. `with_tls`: from now on no server is reached without it.
+  // Call this after a successful login. With `with_tls`, all later connections use TLS, too.
   void on_connected(bool with_tls);
   // Replaces the servers that were announced before by `addresses` ("host:port"), unless it is empty.
   void on_announced(const std::vector<std::string>& addresses);
@@ -38,7 +38,7 @@ class ServerPool {
   struct Known {
     LeafUrl url;
     bool announced = false;
-    int refusals = 0;  // of the login, in a row
+    int refusals = 0;  // consecutive refused logins
   };
 
   void rotate();
@@ -49,7 +49,7 @@ class ServerPool {
   const ConnectOptions& options_;
   Random random_;
   std::deque<Known> servers_;
-  size_t left_;  // attempts of this round
+  size_t left_;  // attempts left in this round
   int64_t rounds_ =
       -1;           // failed since the last connection; the initial round is not a reconnect
   int pauses_ = 0;  // since the last stable connection

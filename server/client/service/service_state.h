@@ -44,10 +44,10 @@ class ServiceState : public std::enable_shared_from_this<ServiceState> {
   Result<void> add_endpoint(ServiceEndpoint endpoint, std::function<void(ServiceRequest)> handler,
                             const char* where);
 
-  // Publishes an answer to `call`. `error`: its text for the statistics; empty if it is no error.
+  // Publishes a response to `call`. `error` is the text for the statistics, or empty for a success.
   Result<void> respond(ServiceCall& call, const Outgoing& answer, std::string_view error,
                        const char* where);
-  // The call is answered, or will not be.
+  // Marks the request as answered or abandoned.
   void finish(ServiceCall& call);
 
   std::vector<ServiceEndpoint> endpoints() const;
@@ -85,7 +85,7 @@ class ServiceState : public std::enable_shared_from_this<ServiceState> {
   void answer_discovery(Verb verb, const MessageView& message);
   ServiceRequest accept(const MessageView& message, std::shared_ptr<ServiceEndpoint> endpoint);
   void on_removed(const std::string& subject);
-  // Calls ServiceConfig::on_end if there is a reason, or else goes on watching.
+  // Calls ServiceConfig::on_end if the service has ended; otherwise restarts the timer.
   void check_for_end();
   Result<void> begin_drain(const std::shared_ptr<Drain>& drain, std::chrono::milliseconds timeout);
   Result<void> end_drain(const char* where);

@@ -70,7 +70,7 @@ Result<void> ask_for_consumer(const JsApi& api, std::string_view stream,
       where);
 }
 
-// Whether the server may take the request with DeliverFrom::all: the consumer exists, or its stream is a work queue.
+// Whether a retry with DeliverFrom::all may succeed: the consumer exists, or its stream is a work queue.
 bool refuses_start(const JsApi& api, const Error& error, std::string_view action) {
   const auto is = [&error](js::JsErr code) {
     return error.api_error == static_cast<uint16_t>(code);

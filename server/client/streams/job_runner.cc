@@ -1,8 +1,8 @@
 // JetStream::work(): a Consumption whose messages run as jobs on other threads.
 //
-// The home takes the jobs, keeps them alive, and requests as many as there is room for. A runner, which is a thread of its own
-// or a task of the program's executor, works on one waiting job after the other. Jobs wait only until a runner wakes, or if a
-// request that was given up still brings one.
+// The home thread receives the jobs, keeps them alive, and requests as many as there is room for. A
+// runner, which is a dedicated thread or a task of the program's executor, processes the waiting jobs
+// in turn. Jobs wait only until a runner wakes, or if an abandoned pull request still delivers one.
 #include <algorithm>
 #include <atomic>
 #include <chrono>
@@ -98,7 +98,7 @@ class JobRunner : public std::enable_shared_from_this<JobRunner> {
   std::condition_variable has_job_, is_idle_;
   std::list<Message> waiting_, running_;
   std::vector<std::thread> threads_;
-  size_t tasks_ = 0;  // that the executor has got, and that have not ended
+  size_t tasks_ = 0;  // passed to the executor, and not finished yet
   bool stopped_ = false;
 };
 
@@ -221,7 +221,7 @@ void JobRunner::call_settle() {
                          kWorkCall, {});
 }
 
-// It counts as a callback of the subscription.
+// Runs after a job has ended, as a callback of the subscription, and requests more jobs.
 void JobRunner::settle() {
   std::unique_lock lock(mutex_);
   const bool is_idle = waiting_.empty() && running_.empty(), stopped = stopped_;

@@ -54,7 +54,7 @@ Result<StoredMessage> read_direct(const MessageView& reply, const char* where) {
   return message;
 }
 
-// Its open request owns it.
+// One read of a stored message. Its pending request owns it.
 struct StoredRead : std::enable_shared_from_this<StoredRead> {
   StoredRead(JsApi to, std::string_view name) : api(std::move(to)), stream(name) {}
 
@@ -74,7 +74,7 @@ struct StoredRead : std::enable_shared_from_this<StoredRead> {
   std::chrono::milliseconds timeout{};
   std::function<void(Result<StoredMessage>)> then;
   const char* where = "";
-  std::vector<GetForm> forms;  // that are left
+  std::vector<GetForm> forms;  // the request forms still to try
   std::optional<Error> failure;
   bool is_answered = false;  // `failure` is the answer to a direct get
 };

@@ -302,7 +302,7 @@ auto initiate(Awaitable<T, Start> call, Token&& token) {
   return asio::async_initiate<Token, void(Result<T>)>(begin, token, std::move(call).take_start());
 }
 
-// A MessageView that stays valid.
+// Owns a message, so that a deferred operation can still view it.
 struct OwnedView {
   operator const MessageView&() const { return **message; }  // NOLINT: implicit
   std::shared_ptr<const Message> message;

@@ -212,7 +212,7 @@ concept HasBothForms = requires(Self& self, Completion<ValueOf<Call, Self, A...>
   call_back<Call>(0, self, done, std::declval<A>()...);
 };
 
-// Calls `step` on the home of the client, as a part of the current call, unless that is cancelled.
+// Runs `step` on the client's home thread as part of the current call, unless that is cancelled.
 PIPIT_API Result<void> run_at_home(const JetStream& js, const char* where,
                                    std::function<void(const Result<void>&)> step) noexcept;
 
@@ -312,8 +312,8 @@ PIPIT_AWAITABLE_CALLS(PIPIT_METHOD, PIPIT_STATIC)
 #undef PIPIT_ADAPT
 #undef PIPIT_RETURNS
 
-// The next message of a feed. After Errc::timeout and Errc::slow_consumer the feed goes on; any other
-// error is its end.
+// Awaits the next message of a feed. The feed continues after Errc::timeout and
+// Errc::slow_consumer; any other error ends it.
 template <class T>
 auto next(Feed<T>& feed, std::chrono::milliseconds timeout = std::chrono::milliseconds::max()) {
   return detail::awaitable<T>([queue = feed.queue(), timeout](const detail::Completion<T>& done) {
@@ -393,7 +393,7 @@ inline auto leafnodes(Server& server) {
       [&server](const auto& done) { server.leafnodes(done); });
 }
 
-// The connect() of pipit/connect.h. The coroutine resumes on the home of the new client.
+// The connect() of pipit/connect.h. The coroutine resumes on the new client's home thread.
 inline auto connect_to(std::string_view urls, ConnectOptions options = {}) {
   return detail::awaitable<std::unique_ptr<Client>>(
       [own = std::string(urls), options = std::move(options)](const auto& done) {

@@ -101,7 +101,7 @@ struct ConnectOptions {
   int max_refused_logins = 2;
 };
 
-// Beside `awaitables`, so that pipit::connect also names the connect(server) of pipit/await.h.
+// A sibling of `awaitables`, so that pipit::connect also finds connect(server) in pipit/await.h.
 namespace over_socket {}
 using namespace over_socket;
 namespace over_socket {
@@ -113,7 +113,7 @@ namespace over_socket {
 // server was reached.
 PIPIT_API PIPIT_ABI_TAG Result<std::unique_ptr<Client>> connect(
     std::string_view urls, const ConnectOptions& options = {}) noexcept;
-// [any] Does not wait. Unless it returns an error, `on_done` is called once, on the new client's home.
+// [any] Does not wait. Unless it returns an error, it calls `on_done` once, on the new client's thread.
 PIPIT_API PIPIT_ABI_TAG Result<void> connect(std::string_view urls, const ConnectOptions& options,
                                              OnResult<std::unique_ptr<Client>> on_done) noexcept;
 

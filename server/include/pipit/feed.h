@@ -31,7 +31,7 @@ namespace pipit {
 class PIPIT_API FeedQueue : public std::enable_shared_from_this<FeedQueue> {
  public:
   using Item = std::shared_ptr<void>;
-  // One call of next(). Whoever sets `settled` ends it; if that is the queue, it calls `take`.
+  // One pending next(). The thread that sets `settled` completes it; the queue does so by calling `take`.
   struct Reader {
     std::shared_ptr<std::atomic<bool>> settled;
     std::function<void(Result<Item>)> take;
@@ -47,7 +47,7 @@ class PIPIT_API FeedQueue : public std::enable_shared_from_this<FeedQueue> {
   void end(const Error& why);
   // Call attach() first.
   Result<void> next(std::chrono::milliseconds timeout, Reader reader);
-  // Makes an item the first again, because its reader was cancelled.
+  // Returns an item to the front of the queue, because its reader was cancelled.
   void put_back(Item item);
   void close();
 
@@ -71,7 +71,7 @@ class PIPIT_API FeedQueue : public std::enable_shared_from_this<FeedQueue> {
   // The caller of these two holds mutex_.
   void add_gap();
   Result<Item> take_front();
-  // False: the reader has to wait.
+  // Passes the next item or error to `reader`. Returns false if there is none yet.
   bool serve(const Reader& reader);
   // These three run on the client's home thread.
   void wait(std::chrono::milliseconds timeout, Reader reader);

@@ -407,7 +407,7 @@ class PIPIT_API JetStream {
   Result<void> give_back(const MessageView& message) noexcept;
   // Tells the consumer that the work on the message continues. The time of ack_wait starts again.
   Result<void> in_progress(const MessageView& message) noexcept;
-  // Gives up the message: it will not be delivered again, although the work on it has failed.
+  // Terminates a message whose processing has failed, so that it is not redelivered.
   Result<void> term(const MessageView& message, std::string_view reason = {}) noexcept;
   // Returns where a message comes from. Errc::invalid_argument: it was not delivered by a consumer.
   static Result<DeliveryInfo> delivery(const MessageView& message) noexcept;

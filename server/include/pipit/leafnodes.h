@@ -19,14 +19,14 @@ struct LeafTls {
   std::string ca_file =
       {};  // PEM; authorities for the hub's certificate; empty: those of the system
   std::string cert_file = {};  // PEM; the certificate sent to the hub; empty: none
-  std::string key_file = {};   // of cert_file
+  std::string key_file = {};   // the private key of cert_file
   // TLS begins before the hub sends its INFO. The hub needs the same setting.
   bool handshake_first = false;
   bool insecure = false;               // accept any certificate of the hub
   int64_t timeout_ns = 2'000'000'000;  // of the handshake
   // Instead of cert_file and key_file: several certificates. The hub gets one that it can verify.
   std::vector<TlsCertificate> certificates = {};
-  // As in TlsOptions. Empty: what the TLS library has.
+  // As in TlsOptions. Empty: the TLS library's defaults.
   std::string min_version = {};
   std::vector<std::string> cipher_suites = {}, curve_preferences = {};
   // Hex SHA-256 of the hub's SubjectPublicKeyInfo; if the list is not empty, a hub with another key
@@ -55,7 +55,7 @@ struct LeafOutbox {
   bool operator==(const LeafOutbox&) const = default;
 };
 
-// An HTTP proxy by which a hub is reached (the method CONNECT).
+// An HTTP CONNECT proxy through which this server reaches a hub.
 struct LeafProxy {
   std::string url = {};  // "http://host:port"; empty: none
   std::string user = {}, password = {};
@@ -168,10 +168,10 @@ struct LeafnodeOptions {
 // A connection to another server as leaf node or hub, or a remote that has none:
 // Server::leafnodes(). Times are in nanoseconds; start_ns counts from 1970, UTC.
 struct LeafnodeInfo {
-  bool connected = false;    // of a link to a hub: also its subscriptions have arrived
+  bool connected = false;    // for a link to a hub, true once its subscriptions have arrived
   bool is_spoke = false;     // this server is the leaf node, and the other one its hub
   std::string account = {};  // of this server
-  std::string server = {};   // name of the other one; empty: not connected
+  std::string server = {};   // the peer's name; empty: not connected
   std::string host = {};     // its address
   uint16_t port = 0;
   std::vector<std::string> urls = {};  // of a remote without a connection, without passwords
@@ -191,9 +191,9 @@ struct LeafnodeInfo {
 // server started, unless noted otherwise.
 struct OutboxInfo {
   std::string stream = {}, account = {};
-  std::string fault = {};      // why the hub does not take messages now; empty: it does
+  std::string fault = {};      // why the hub is not accepting messages; empty: no error
   uint64_t waiting = 0;        // now in the outbox: the hub has not acknowledged them
-  uint64_t waiting_bytes = 0;  // of these
+  uint64_t waiting_bytes = 0;  // the size of those messages
   uint64_t sent = 0;           // acknowledged by the hub
   uint64_t repeated = 0;       // sent again although the hub may have them
   uint64_t refused = 0;        // refused by the hub, and tried again later

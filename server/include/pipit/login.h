@@ -25,7 +25,7 @@
 
 namespace pipit {
 
-struct LoginAnswerState;  // Pipit's own
+struct LoginAnswerState;  // internal
 struct User;
 
 // What a client on a socket sent to log in. The texts are valid until the callback returns: copy

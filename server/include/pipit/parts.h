@@ -19,9 +19,9 @@ namespace parts {
 
 // Streams, consumers, buckets and object stores; the import of a nats-server's store.
 PIPIT_API const PartType* jetstream() noexcept;
-// MQTT clients. It brings jetstream(), unless the library was built without that.
+// MQTT clients. It includes jetstream(), unless the library was built without JetStream.
 PIPIT_API const PartType* mqtt() noexcept;
-// Stored messages by subscribing: RoomOptions::history. It brings jetstream().
+// Delivers stored messages to subscriptions: RoomOptions::history. It includes jetstream().
 PIPIT_API const PartType* history() noexcept;
 // Who is subscribed: RoomOptions::presence.
 PIPIT_API const PartType* presence() noexcept;
@@ -35,7 +35,7 @@ PIPIT_API const PartType* fronts() noexcept;
 // The monitoring port with its page, health in the log, and the requests and events of the system account. Without
 // it, $SYS.REQ.USER.INFO has no responders, and neither has the JetStream API in an account without JetStream.
 PIPIT_API const PartType* monitor() noexcept;
-// LeafRemote::outbox. It brings leaf() and jetstream().
+// LeafRemote::outbox. It includes leaf() and jetstream().
 PIPIT_API const PartType* outbox() noexcept;
 // Leaf nodes, in both roles.
 PIPIT_API const PartType* leaf() noexcept;
