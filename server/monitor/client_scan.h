@@ -31,11 +31,11 @@ struct ClientsWanted {
 bool has_text(const ConnectionSnapshot& client, const std::string& text);
 
 struct ClientsSeen {
-  uint64_t clients = 0;                      // all, not only those in `top`
-  Traffic traffic;                           // since the start
+  uint64_t clients = 0;                      // counts all clients, including those outside `top`
+  Traffic traffic;                           // totals since startup
   std::vector<Traffic> traffic_of_accounts;  // by Account::index
   SubjectTally unheard, forbidden;           // as in ReactorCounters
-  uint64_t longest_turn_us = 0;              // of all reactors
+  uint64_t longest_turn_us = 0;              // the maximum over all reactors
   std::vector<ConnectionSnapshot> top;       // sorted
 };
 

@@ -25,12 +25,12 @@ inline int64_t expires_unread_in_ns(int64_t max_age_ns, int64_t lag_before_ns, i
                   static_cast<double>(lag_ns - lag_before_ns), span_ns);
 }
 
-// The messages that waited for a consumer at one moment.
+// A snapshot of a consumer's undelivered messages.
 struct Backlog {
   uint64_t waiting = 0;
-  uint64_t through = 0;    // the last sequence of the stream then
-  uint64_t delivered = 0;  // deliveries until then
-  int64_t oldest_ns = 0;   // time of the first of them
+  uint64_t through = 0;    // the stream's last sequence at the snapshot
+  uint64_t delivered = 0;  // the consumer's delivery count at the snapshot
+  int64_t oldest_ns = 0;   // timestamp of the oldest undelivered message
 };
 
 // True if a consumer has not delivered all the messages that it should have, after its stream has removed `backlog`.

@@ -163,7 +163,7 @@ void judge_storage_limit(const HealthFigures& now, std::vector<HealthReason>& re
 struct MemoryHolder {
   const char *name, *advice;
 };
-// By MemoryKind.
+// Indexed by MemoryKind.
 constexpr auto kMemoryHolders = std::to_array<MemoryHolder>({
     {"messages that wait for clients", "look for clients that read slowly"},
     {"connections", "set max_connections"},
@@ -558,7 +558,7 @@ HealthReason failed_part(const std::string& what, const std::string& why) {
 
 std::vector<HealthReason> judge_health(const Broker& broker) {
   std::vector<HealthReason> reasons;
-  if (broker.streams == nullptr) return reasons;  // fronts need JetStream, too
+  if (broker.streams == nullptr) return reasons;  // front-end servers need JetStream, too
   if (const std::optional<Error> fault = broker.streams->store_fault()) {
     const bool full = fault->sys_errno == ENOSPC;
     HealthReason reason{HealthKind::store, "JetStream cannot store messages: ", {}, {}};

@@ -38,17 +38,17 @@ struct HealthReason {
     will_miss,          // the stream soon removes messages that a consumer has not delivered
     dead_letters_refused,  // failed jobs cannot leave their stream
     // A problem is imminent, or affects only one client:
-    disk_full_later,        // within a day
+    disk_full_later,        // the disk will be full within a day
     link_lost_with_outbox,  // as link_lost, but its messages are stored
     outbox_stalled,         // the hub does not accept an outbox's messages
     copy_stalled,           // a mirror or source fails
-    unread,                 // no client reads for a consumer
+    unread,                 // no client reads from a consumer
     slower,                 // a consumer is slower than its stream
     gave_up,                // messages of a consumer have reached max_deliver
     dead_letters,           // jobs of a consumer have become dead letters
     key_stuck,              // a job blocks later jobs with the same key
     cut_off,                // a client did not read fast enough
-    failed_logins,          // from one address
+    failed_logins,          // many logins from one address have failed
     certificate,            // a certificate expires soon
     import_outdated,        // nats-server has written to its store since the import
     import_leftover,    // an earlier import has left a mirror or a source that needs the operator
@@ -72,7 +72,7 @@ struct HealthReason {
 
   bool is_trouble() const { return kind < Kind::disk_full_later; }
 };
-// Such as "disk_full_soon".
+// Returns the name used in logs and metrics, such as "disk_full_soon".
 std::string_view kind_name(HealthReason::Kind kind);
 HealthReason damaged_messages(const std::string& account, const std::string& stream,
                               uint64_t count);
@@ -84,7 +84,7 @@ std::vector<HealthReason> judge_health(const Broker& broker);
 
 // The measurements from which the health warnings are derived.
 struct HealthFigures {
-  int64_t now_ns = 0;     // Unix time, as all times here
+  int64_t now_ns = 0;     // Unix time, like all times in this struct
   int64_t minute_ns = 0;  // Broker::health_minute_ns
   StoreSample store;
   int64_t disk_full_in_ns = -1;  // at the pace of the last minutes; -1: it does not fill up
@@ -98,7 +98,7 @@ struct HealthFigures {
   std::vector<LeafnodeInfo> unconnected;  // remotes of `leafnodes`
   std::vector<OutboxInfo> outboxes;
 };
-// All reasons, those of judge_health() first. [any thread]
+// Returns all active warnings, starting with those that fail /healthz. [any thread]
 std::vector<HealthReason> judge_health(const Broker& broker, const Listeners& listeners,
                                        const HealthFigures& figures);
 

@@ -340,7 +340,7 @@ void write_reactor_metrics(MetricWriter& out, std::string_view labels, const Mon
   out.sample(labels, static_cast<double>(longest_us) / 1e6);
 }
 
-// The other figures of the ledger come from /varz.
+// Writes memory usage by category. The other memory metrics are derived from /varz.
 void write_memory_metrics(MetricWriter& out, std::string_view labels, const MemorySnapshot& now) {
   out.begin("pipit", "memory", "bytes", "Memory usage of the server, by category");
   for (size_t i = 0; i < kMemoryKinds; ++i)

@@ -17,14 +17,14 @@ void write_accountz(PageText& page, const MonitorInput& in, const MonitorQuery& 
 // Writes the traffic of each account that has clients, or of all accounts if `query` asks for that.
 void write_accstatz(PageText& page, const MonitorInput& in, const MonitorQuery& query);
 
-// The figures of one account in /accstatz and /metrics.
+// The statistics of one account in /accstatz and /metrics.
 struct AccountStats {
-  std::string_view name;  // of an Account, which outlives this
+  std::string_view name;  // points into the Account, which outlives this struct
   std::string name_tag;
   uint64_t connections = 0, subscriptions = 0, leaf_nodes = 0, slow_consumers = 0;
   Traffic traffic;
 };
-// The figures of all accounts that write_accstatz() lists.
+// The statistics of all accounts that write_accstatz() lists.
 std::vector<AccountStats> account_stats(const MonitorInput& in, const MonitorQuery& query);
 
 // The details of query.account.

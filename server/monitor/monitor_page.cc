@@ -146,8 +146,8 @@ void finish_page(Broker& broker, const PageRequestRef& request) {
                                  [request, text] { request->then(text); });
 }
 
-// As collect_snapshots(), but of the open connections it keeps only those that the page may show. One reactor after the
-// other copies a part in each turn. A long list is sorted and written in the background. One thread at a time uses it.
+// Like collect_snapshots(), but keeps only the open connections that the response may list. The reactors take turns, and
+// copy one batch per iteration. A long list is sorted and written in the background. One thread at a time uses it.
 class ListCollection : public std::enable_shared_from_this<ListCollection> {
  public:
   ListCollection(Broker& broker, PageRequestRef request, const SnapshotRequest& wanted)
@@ -191,7 +191,7 @@ class ListCollection : public std::enable_shared_from_this<ListCollection> {
   size_t index_ = 0;  // of the reactor that copies the next part
   SnapshotPlace place_;
   size_t closed_ = 0;
-  std::vector<ConnectionSnapshot> kept_;  // of all reactors
+  std::vector<ConnectionSnapshot> kept_;  // merged from all reactors
 };
 
 void collect_page(Broker& broker, const PageRequestRef& request) {

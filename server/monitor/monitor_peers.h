@@ -9,7 +9,7 @@ namespace pipit {
 
 std::string routez_json(const MonitorInput& in);
 std::string gatewayz_json(const MonitorInput& in);
-// `page` refers to `in`.
+// `page` keeps references into `in`.
 void write_leafz(PageText& page, const MonitorInput& in, const MonitorQuery& query);
 
 }  // namespace pipit

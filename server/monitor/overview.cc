@@ -29,7 +29,7 @@ constexpr int64_t kFreshNs = kNsPerSecond;  // a more recent sample is reused
 constexpr int64_t kPatienceNs = 3 * kNsPerSecond;
 constexpr size_t kSlowClients = 10, kClientsShown = 100, kStreamsShown = 500, kConsumersShown = 200;
 constexpr uint64_t kSlowFrom = 1 << 20;  // unsent bytes
-constexpr size_t kMaxText = 256;         // of a filter
+constexpr size_t kMaxText = 256;         // the maximum length of a filter
 // Stream scans may use 1/600 of one core.
 constexpr int64_t kRestFactor = 600;
 constexpr int64_t kRestMostNs = 60 * kNsPerSecond;
@@ -120,7 +120,7 @@ Overview::~Overview() { stop(); }
 
 int64_t Overview::now_ns() const { return broker_.wall_ns(broker_.reactors[0]->now()); }
 
-// After a step of the system's clock, moves the dates from which spans are measured.
+// After a step of the system's clock, shifts the stored times, so that durations stay correct.
 void Overview::follow_clock() {
   const int64_t offset_ns = broker_.clock.look();
   const int64_t by_ns = offset_ns - std::exchange(clock_offset_ns_, offset_ns);
@@ -214,7 +214,7 @@ void Overview::look_at_store(ClientsSeen clients) {
   });
 }
 
-// Looks at the streams, and finds the clients of their consumers.
+// Scans the streams, and finds the clients of their consumers.
 void Overview::survey(StreamsWanted wanted, std::function<void(StoreSample)> then) {
   if (streams_ == nullptr) return name_readers(broker_, {}, std::move(then));
   if (status_.mqtt != nullptr && !wanted.finish)

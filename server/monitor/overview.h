@@ -62,11 +62,11 @@ class Overview {
     int64_t disk_full_in_ns = -1;  // see HealthFigures
     ClientsSeen seen;              // `top` lists the recently slow clients
     StoreSample store;
-    uint64_t mem_limit = 0, open_files = 0, open_files_limit = 0;  // as of the latest timer
-    std::vector<ConnectionSnapshot> links;  // those to hubs first, then the newest
+    uint64_t mem_limit = 0, open_files = 0, open_files_limit = 0;  // updated by the timer
+    std::vector<ConnectionSnapshot> links;  // hub links first, then newest first
     std::vector<LeafnodeInfo> unconnected;  // remotes of `leafnodes`
     std::vector<OutboxInfo> outboxes;
-    // Since the start. Unlike `store.refused`, it does not fall when a stream is deleted.
+    // Refused publishes since startup. Unlike `store.refused`, they do not decrease when a stream is deleted.
     std::array<uint64_t, kRefusals.size()> refused{};
     std::vector<HealthReason> reasons;
   };
@@ -74,7 +74,7 @@ class Overview {
   explicit Overview(const StatusSources& status);  // `status` must outlive this object
   ~Overview();
 
-  void start();  // [reactor 0] Once the reactors run.
+  void start();  // [reactor 0] Starts sampling; the reactors must be running.
   void stop();   // [reactor 0, or when none runs] Stops sampling.
 
   // [reactor 0] Calls `then` there with JSON. It is never called if the server stops first.

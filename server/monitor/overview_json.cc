@@ -227,7 +227,7 @@ void write_clients(JsonWriter& w, std::string_view name,
   w.end_array();
 }
 
-// Links, remotes without one, and outboxes.
+// Writes the leaf links, the disconnected remotes and the outboxes.
 void write_links(JsonWriter& w, const Overview::Picture& now, size_t most,
                  const std::string& text) {
   std::vector<ConnectionSnapshot> shown;

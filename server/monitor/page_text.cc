@@ -61,7 +61,7 @@ void PageText::read(Place& place, std::string& out, size_t bytes) {
 }
 
 void PageText::append_to(std::string& out) {
-  constexpr size_t kSuffixBytes = 16;  // which the caller may add without a copy
+  constexpr size_t kSuffixBytes = 16;  // lets the caller append without a reallocation
   out.reserve(out.size() + size() + kSuffixBytes);
   Place place;
   read(place, out, SIZE_MAX);

@@ -26,7 +26,7 @@ class PageText {
   // Adds a list. `write` appends one item to text(). It is called now, to learn the size, and again for each reader, so it
   // has to write the same each time.
   void add_items(size_t count, std::function<void(size_t item)> write);
-  // The same for values of JSON. `json` writes to text().
+  // Adds a list of JSON values. `json` must write to text().
   void add_items(proto::JsonWriter& json, size_t count,
                  std::function<void(proto::JsonWriter& json, size_t item)> write);
   // Keeps `figures` alive, and counts their `bytes`. Call it after the last list that refers to
@@ -43,7 +43,7 @@ class PageText {
   };
   // Appends to `out` until it has `bytes`, or at most one item more. It appends nothing at the end.
   void read(Place& place, std::string& out, size_t bytes);
-  // Appends all of it to `out`.
+  // Appends the whole response to `out`.
   void append_to(std::string& out);
 
  private:

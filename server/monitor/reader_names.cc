@@ -28,7 +28,7 @@ struct ReaderPlace {
 struct ReaderSearch {
   StoreSample store;
   std::function<void(StoreSample)> then;
-  // By reactor, which fills in the names that belong to its places.
+  // Indexed by reactor. Each reactor fills in the names of its own clients.
   std::vector<std::vector<ReaderPlace>> places;
   std::vector<std::vector<std::string>> names;
   std::atomic<size_t> missing{0};

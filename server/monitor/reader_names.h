@@ -1,4 +1,4 @@
-// Finds out which clients read for a consumer.
+// Finds the names of the clients that read from each consumer.
 #pragma once
 #include <functional>
 

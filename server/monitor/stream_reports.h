@@ -55,7 +55,7 @@ class StreamReports {
   virtual void write_aside(std::function<void()> write, std::function<void()> then) const = 0;
   virtual void write_jsz(PageText& page, const MonitorInput& in,
                          const MonitorQuery& query) const = 0;
-  // The same for query.account alone.
+  // Like write_jsz(), but only for query.account.
   virtual void write_account_jsz(PageText& page, const MonitorInput& in,
                                  const MonitorQuery& query) const = 0;
   // The value of varz's "jetstream".
@@ -63,7 +63,7 @@ class StreamReports {
   // The metrics of JetStream as a whole.
   virtual void write_metrics(MetricWriter& out, const MonitorInput& in,
                              const MonitorQuery& query) const = 0;
-  // Completes `page` by the metrics of each account, stream, consumer, mirror and source. These may be many, so another thread
+  // Completes `page` with the metrics of each account, stream, consumer, mirror and source. These may be many, so another thread
   // collects them. Calls `then` on reactor 0.
   virtual void finish_metrics(const MonitorQuery& query, ConsumerDetailsRef consumers,
                               int64_t now_ns, const std::shared_ptr<PageText>& page,

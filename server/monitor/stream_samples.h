@@ -54,7 +54,7 @@ struct ConsumerSample {
   int64_t max_ack_pending = 0;
   int64_t delivered_ns = 0, acked_ns = 0;  // the latest delivery and acknowledgement
   uint64_t given_up = 0;                   // messages in the stream that reached max_deliver
-  std::vector<uint64_t> given_up_seqs{};   // the first of them
+  std::vector<uint64_t> given_up_seqs{};   // the first few of their sequences
   // True if such messages remain in a work queue or interest stream, or if a message reached
   // max_deliver in the last ten minutes.
   bool gave_up = false;
@@ -111,7 +111,7 @@ struct StoreSample;
 struct StreamsWanted {
   size_t streams = 4, consumers = 6;  // maximum sizes of StoreSample::largest and ::behind
   std::string text = {};  // only streams with this in their name, account or subjects; empty: all
-  std::string account = {}, stream = {};  // only this one; empty: all
+  std::string account = {}, stream = {};  // selects one stream; empty: all
   // Optional. Receives the result on the scanning thread, for work that would stall a reactor.
   std::function<void(StoreSample&)> finish = {};
 };
@@ -125,11 +125,11 @@ struct StoreSample {
   uint64_t disk_size = 0, disk_free = 0;
   uint64_t storage = 0, memory = 0;  // bytes of all streams
   int64_t max_storage = 0;           // the limit for `storage`; 0 or less: no limit
-  int64_t max_memory = 0;            // the same for `memory`
+  int64_t max_memory = 0;            // the limit for `memory`
   uint64_t streams = 0, consumers = 0, messages = 0;
   uint64_t waiting = 0;                  // messages, over all consumers
   std::array<uint64_t, 5> refused{};     // as StreamSample::refused
-  StorageRefusal storage_refusal{};      // the latest one
+  StorageRefusal storage_refusal{};      // the most recent refusal
   std::vector<ConsumerSample> behind{};  // most lag first; includes consumers with warnings
   std::vector<StreamSample> largest{};   // the largest first
   std::vector<StreamSample> troubled{};  // damaged, or refusing messages or dead letters

@@ -88,7 +88,7 @@ void JetStreamReports::add_fault_reasons(int64_t now_ns, std::vector<HealthReaso
   if (const auto fault = jetstream_.storage().erase_fault())
     reasons.push_back(failed_part("Erased messages cannot be overwritten", fault->text));
 
-  size_t left = 16;  // an outage of one hub may stop thousands
+  size_t left = 16;  // caps the warnings, because one hub outage may stall thousands of mirrors
   for (const js::Manager* const manager : jetstream_.all()) {
     for (const js::SetupRef& stream : manager->catalogue().all()) {
       if (std::string fault = stream->consumers->fault(); !fault.empty())

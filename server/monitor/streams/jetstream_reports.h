@@ -2,8 +2,8 @@
 //
 //   monitor_jetstream.cc  /jsz, /varz and /healthz
 //   metrics_jetstream.cc  /metrics
-//   stream_watch.cc       the look at all streams, for health and the page
-//   import_reasons.cc     what an import has left
+//   stream_watch.cc       scans all streams for health and the monitoring page
+//   import_reasons.cc     warnings about leftovers of an import
 //   damage_reasons.cc     damage on the disk, and copies that fail
 #pragma once
 #include "server/monitor/stream_reports.h"

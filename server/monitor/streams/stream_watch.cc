@@ -295,7 +295,7 @@ void StreamWatch::judge(Candidate& candidate, Note& note, int64_t now_ns) const 
       // A session is meant to keep messages while its client is away.
       if (consumer.owner != StreamOwner::mqtt) consumer.trouble = ConsumerTrouble::unread;
     } else if (before.at_ns != 0 && consumer.waiting > before.waiting &&
-               !(consumer.jobs && consumer.jobs->stuck_seq != 0)) {  // then no reader would help
+               !(consumer.jobs && consumer.jobs->stuck_seq != 0)) {  // readers cannot fix that
       consumer.trouble = ConsumerTrouble::slower;
     }
   }
@@ -325,7 +325,7 @@ void StreamWatch::judge(Candidate& candidate, Note& note, int64_t now_ns) const 
   consumer.misses_in_ns = left;
 }
 
-// What the statistics show, without what has to be judged over time.
+// Copies a consumer's current statistics. judge() adds the conditions that need earlier samples.
 ConsumerSample StreamWatch::take(const js::ConsumerStats& stats, const StreamSample& stream,
                                  uint64_t waiting) {
   ConsumerSample f;
@@ -357,7 +357,7 @@ void StreamWatch::look_at(js::StreamStats& seen, StreamSample& stream,
                           std::vector<Candidate>& candidates, const Now& now) const {
   const size_t first = candidates.size();
   for (const js::ConsumerStats& stats : seen.consumers) {
-    // The short-lived consumer of a copy matters only where it keeps messages.
+    // The ephemeral consumer of a mirror or source matters only if it makes the stream retain messages.
     if (stats.consumer->rules().direct && seen.stream->config.retention == js::Retention::limits)
       continue;
     ++stream.consumers;

@@ -38,13 +38,13 @@ class StreamWatch {
     Sample before, latest;      // `before` is at least a minute old; 0: there is none yet
     Backlog backlog;            // is kept until the stream has removed it
     uint64_t misses = 0;        // backlogs in a row that were removed with unread messages
-    int64_t missed_ns = 0;      // when the latest of them was found
+    int64_t missed_ns = 0;      // when the latest miss was detected
     int64_t seen_ns = 0;
   };
   struct Candidate;
   struct Now {
     int64_t ns, start_ns;
-    bool one_stream;  // all of its consumers are wanted
+    bool one_stream;  // the query asks for all consumers of one stream
   };
 
   static bool furthest_first(const Candidate& a, const Candidate& b);

@@ -26,7 +26,7 @@ class ClientEvents final : public SystemEvents {
   void use(AccountService& responder);
   // [reactor 0] Publishes the event "LAMEDUCK" or "SHUTDOWN". No event follows "SHUTDOWN".
   void tell_end(std::string_view what);
-  // [reactor 0, also inside a delivery] The system account has got this event, perhaps from another server.
+  // [reactor 0, also inside a delivery] Records an event received in the system account, possibly from another server.
   void note_event(std::string_view subject);
 
   // SystemEvents [any reactor]
@@ -59,7 +59,7 @@ class ClientEvents final : public SystemEvents {
   int64_t interval_ns_ = 0;  // between statistics events; 0: there are no listeners
   int64_t told_accounts_ns_ = 0;
   bool are_stats_due_ = false;  // tell_stats_soon() has armed the timer
-  int64_t links_ = 0;           // of the system account, at its last change
+  int64_t links_ = 0;           // the system account's last known leaf link count
   bool has_shut_down_ = false;
   OtherServers others_;
 };

@@ -19,8 +19,8 @@ struct RequestOptions {
   std::vector<std::string> tags;
 
   MonitorQuery query;
-  int64_t state = 0;  // of connz: open, closed, all
-  uint64_t cid = 0;   // of a client that is to be closed or warned
+  int64_t state = 0;  // the connz filter: open, closed or all
+  uint64_t cid = 0;   // the target client of KICK or LDM
 
   bool means(const Settings& settings) const;
 };

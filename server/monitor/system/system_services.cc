@@ -28,7 +28,7 @@ namespace {
 
 constexpr std::string_view kRequests = "$SYS.REQ.";
 constexpr std::string_view kJetStreamApi = "$JS.API.";
-constexpr size_t kMemoryOfBodyByte = 8;  // in a list of short names
+constexpr size_t kMemoryOfBodyByte = 8;  // memory per request byte, for a list of short names
 
 }  // namespace
 
@@ -39,13 +39,13 @@ struct SystemServices::Question {
   std::string reply;
   RequestOptions options;
   uint64_t from;
-  size_t bytes;  // of its memory, roughly
+  size_t bytes;  // the estimated memory of this request
 };
 
 struct SystemServices::Service {
   std::string_view name;
   void (SystemServices::*answer)(const Question&);
-  MonitorPage page = MonitorPage::statsz;  // whose parameters the request may have
+  MonitorPage page = MonitorPage::statsz;  // determines the accepted parameters
 };
 
 struct SystemServices::Table {
@@ -126,7 +126,7 @@ void SystemServices::close_doors(const std::vector<Account*>& removed) {
 }
 
 // $SYS.REQ.SERVER.PING[.X], $SYS.REQ.SERVER.<id>.X, $SYS.REQ.ACCOUNT.<account>.X, $SYS.REQ.USER.INFO.
-// Clients of other accounts may ask some of it, about their own account.
+// Clients of other accounts may send some of these requests, about their own account.
 SystemServices::Route SystemServices::find(const AccountService& responder, bool is_system,
                                            std::string_view server_id, std::string_view subject) {
   if (!subject.starts_with(kRequests)) return {};
@@ -229,7 +229,7 @@ void SystemServices::reply(const Question& question, std::string_view data) {
 
 void SystemServices::refuse(const Question& question, int code, std::string_view why) {
   std::string text = begin_answer();
-  // nats-server answers so if a page does not exist.
+  // nats-server includes "data":null if a page does not exist.
   if (code == 500 && question.service->answer == &SystemServices::page) text += ",\"data\":null";
   text += ",\"error\":";
   proto::JsonWriter json(text);
@@ -283,7 +283,7 @@ void SystemServices::gather(Question question, PageQueue* queue) {
                 reply_with_page(*kept, *text);
                 if (queue == nullptr) return;
                 queue->work.reset();
-                // The figures of this page are freed first.
+                // Post, so that this response's data is freed before the next is collected.
                 broker_.reactors[0]->mailbox().post([this, queue] { gather_next(*queue); });
               });
 }

@@ -49,7 +49,7 @@ class SystemServices {
  private:
   struct Question;
   struct Service;
-  struct Table;  // of all services
+  struct Table;  // lists all services
   struct Route {
     const Service* service = nullptr;
     std::string account;  // the target account; empty: the server
@@ -58,7 +58,7 @@ class SystemServices {
   // With `memory_limit`, each queue builds one response at a time.
   struct PageQueue {
     std::list<Question> waiting;
-    MemoryCharge charge;                 // of `waiting`; it gets its owner with the first question
+    MemoryCharge charge;                 // accounts for `waiting`; the first request sets the owner
     std::weak_ptr<const Question> work;  // expired: it is answered, or its callback was dropped
   };
 
@@ -91,7 +91,7 @@ class SystemServices {
   Broker& broker_;
   ServerStamp& stamp_;
   ClientEvents& events_;
-  ServerSubscriber* subscriber_;                             // null: the reactor closes
+  ServerSubscriber* subscriber_;                             // null once the reactor is closing
   std::vector<std::unique_ptr<AccountService>> by_account_;  // by Account::index
   AccountService* system_ = nullptr;
   // Separate queues for the system account's statistics, its lists, and other accounts, so that

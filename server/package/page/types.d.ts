@@ -269,8 +269,8 @@ export class Pipit {
    */
   request(subject: string, data?: string | Uint8Array, options?: RequestOptions): Promise<Message>;
   /**
-   * Gives up a waiting message, whose `send` rejects. An earlier attempt may still be stored.
-   * With an edit, it gives up all unsaved edits of that document, unless the document has a provider.
+   * Discards a waiting message, whose `send` rejects. An earlier attempt may still be stored.
+   * With an edit, it discards all unsaved edits of that document, unless the document has a provider.
    */
   discard(id: string): void;
 

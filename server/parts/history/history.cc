@@ -40,7 +40,7 @@ std::string missing_stream_warning(const Account& account, const std::string& st
 struct HistorySubscription : HistoryReader {
   const SubscriptionRecord* record = nullptr;
   uint64_t stream_id = 0;  // of the stream that `position` belongs to; 0: not known
-  std::vector<std::shared_ptr<HistorySource>> awaited;  // while it has no stream
+  std::vector<std::shared_ptr<HistorySource>> awaited;  // the missing streams that it waits for
   bool has_start = true;  // false: start at the end of the stream, once it is available
   js::SetupRef ahead_of;  // the copy that has not reached `position` yet; null: none
   int64_t ahead_since_ns = 0;

@@ -32,7 +32,7 @@ enum class EventsRefusal : uint8_t {
   unreadable,
 };
 
-// Reactor::history().
+// The service that Reactor::history() returns.
 class HistoryService : public SubscriptionService {
  public:
   // Why history has refused the subscription of an event stream to `stream`.

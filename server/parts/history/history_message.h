@@ -13,11 +13,11 @@ namespace pipit::history {
 
 enum class Gap : uint8_t { none, removed, reset };
 
-// The block for a message that only names a position to an event stream.
+// The header block of an empty message that reports a position to an event stream.
 std::string position_headers(uint64_t seq, Gap gap, uint64_t stream_id);
 // The block of the caught-up marker. Stored messages never have a status line, so a publisher cannot forge it.
 std::string caught_up_headers(uint64_t seq, uint64_t previous, Gap gap, uint64_t stream_id);
-// The block without the lines that a page could mistake for the server's.
+// Returns `block` without the headers that a page could mistake for those that the server adds.
 std::string publishers_headers(std::string_view block);
 
 class HistoryMessage {
@@ -45,7 +45,7 @@ class HistoryMessage {
   ComposeArea& area_;
   HeldMessage first_, other_;
   const uint64_t stream_id_;
-  uint64_t previous_ = 0;  // of first_
+  uint64_t previous_ = 0;  // the previous sequence with which first_ was built
   Gap gap_ = Gap::none;
   const bool for_events_;
 };

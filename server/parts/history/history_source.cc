@@ -17,7 +17,7 @@ using Step = HistoryReader::Step;
 struct HistoryFeed : std::enable_shared_from_this<HistoryFeed> {
   ~HistoryFeed() { source->feeds_.erase(place); }
 
-  // Closes the holes that readers have left while it was sending.
+  // Removes the null entries of readers that unsubscribed during the delivery.
   void end_sending() {
     is_sending = false;
     if (!std::exchange(has_holes, false)) return;
@@ -48,7 +48,7 @@ void leave_live(HistoryReader& reader) {
   feed.live.pop_back();
 }
 
-// Moves the reader past `message`, and returns what it is sent.
+// Moves the reader past `message`, and returns the message with this reader's headers.
 const HeldMessage& advance(HistoryReader& reader, HistoryMessage& message) {
   reader.position = message.seq();
   return message.with(std::exchange(reader.previous, message.seq()),
@@ -186,7 +186,7 @@ void HistorySource::on_skipped() {
   }
 }
 
-// Reads start in a task, so that readers who come in the same turn share them.
+// Reads start in a task, so that readers that subscribe in the same loop iteration share them.
 void HistorySource::queue(HistoryReader& reader) {
   reader.step = Step::waiting;
   // The positions of readers with a count differ by the messages that came between their subscriptions, which are few.

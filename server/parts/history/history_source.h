@@ -46,7 +46,7 @@ struct HistoryReader : std::enable_shared_from_this<HistoryReader>, net::Timer {
   uint64_t position = 0;  // it needs no message up to this sequence, except for `count`
   int64_t since_ns = 0;   // not 0: its first read finds `position` for this Unix time
   uint64_t previous = 0;  // for the header of its next message, if knows_previous
-  Gap gap = Gap::none;    // likewise
+  Gap gap = Gap::none;    // also for the header of its next message
   bool knows_previous = false;
   bool wants_start = false;  // an event stream that has to learn its position
   bool wants_mark = false;   // it has asked for the caught-up marker, which is not sent yet
@@ -81,7 +81,7 @@ class HistorySource final : public StreamTail {
  private:
   friend struct HistoryFeed;
   friend struct HistoryReader;
-  // A read that runs. It ends early when it is removed from reads_.
+  // A read in progress. It is cancelled when it is removed from reads_.
   struct Read {
     uint64_t cid = 0;  // of the client that has started it
     uint32_t number = 0;
@@ -96,9 +96,9 @@ class HistorySource final : public StreamTail {
   void on_changed() override { changed_(); }
 
   void send_live(HistoryFeed& feed, const js::store::StoredMessage& stored);
-  // The reader gets its next messages from the store.
+  // Schedules a read from the store for the reader's next messages.
   void queue(HistoryReader& reader);
-  // The reader whose read starts next; waiting_.end(): none. It blocks those whose clients have no room.
+  // The reader whose read starts next; waiting_.end(): none. Marks readers with a full send buffer as blocked.
   WaitingReaders::iterator next_to_read();
   void start_reads();
   // Null: the reader has left the read.

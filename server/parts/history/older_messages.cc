@@ -65,7 +65,7 @@ std::string older_json(Endpoint& client, const js::StreamSetup& stream,
   }
   json.end_array().field("more", batch.previous != 0);
   json.field("marks", true);  // subscriptions accept `+mark`, which older servers refuse
-  json.field("times", true);  // the same for a time in place of a sequence
+  json.field("times", true);  // subscriptions accept a start time, which older servers refuse
   const fronts::CopyCondition copy =
       condition_of_copy(client.reactor().broker(), account, stream.name());
   if (copy.has_gap || !copy.fault.empty()) json.field("partial", true);

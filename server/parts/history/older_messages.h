@@ -4,7 +4,7 @@
 //
 // or {"error":{"code":404,"description":"..."}}. The reply is not published: it goes only to a subscription of the requester.
 //
-// A front answers 503 until its first copy is complete, and if it cannot be sure of all messages before the sequence. It adds
+// A front-end server answers 503 until its first copy is complete, and if it cannot be sure of all messages before the sequence. It adds
 // "partial":true while its copy has a gap, or cannot be compared with the hub's stream.
 #pragma once
 #include <cstddef>
@@ -32,7 +32,7 @@ class OlderMessages {
 
  private:
   static constexpr uint64_t kMaxCount = 1000;
-  static constexpr size_t kMaxBytes = size_t{256} << 10;  // of the messages of a reply
+  static constexpr size_t kMaxBytes = size_t{256} << 10;  // the message bytes in one reply
   static constexpr size_t kMaxWaiting = 4096, kMaxOfClient = 16, kMaxRunning = 2;
 
   struct Request {
@@ -45,7 +45,7 @@ class OlderMessages {
     js::HistoryQuery query;
     std::shared_ptr<const void> reading = nullptr;  // set while it runs; owns the read
     bool is_long = false;  // it takes turns with other reads, and does not count for kMaxRunning
-    int64_t ahead_since_ns = 0;  // not 0: it waits until a front's copy has reached its position
+    int64_t ahead_since_ns = 0;  // not 0: waiting for the local copy to reach the position
   };
 
   void start_reads();

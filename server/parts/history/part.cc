@@ -1,4 +1,4 @@
-// The part history: answers subscriptions with stored messages.
+// The optional part `history`, which answers subscriptions with stored messages.
 #include "server/parts/history/history.h"
 #include "server/server_part.h"
 

@@ -32,12 +32,12 @@ struct StreamChoice {
 };
 
 // The first stream of RoomOptions::history that listens to the subject; else the first one that may get it by copying or
-// by a transform, unless two mirrors may. The copy of a front has the subjects of its origin. An event stream names its stream.
+// by a transform, unless two mirrors may. A front-end server's copy has the subjects of its origin. An event stream names its stream.
 StreamChoice choose_stream(const Broker& broker, Endpoint& client, const ServedSubject& asked);
 
-// True if the hub may have one of the awaited streams, and this front lacks it so far.
+// True if the hub may have one of the awaited streams, and this front-end server has not copied it yet.
 bool awaits_copy(const Broker& broker, const Account& account, const StreamChoice& choice);
-// True for the copy that a front keeps of a stream of its hub.
+// True for a front-end server's copy of a hub stream.
 bool is_copy(const Account& account, const js::StreamSetup& stream);
 // Returns a healthy condition for a stream that this server does not copy.
 fronts::CopyCondition condition_of_copy(const Broker& broker, const Account& account,

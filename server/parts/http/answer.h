@@ -1,4 +1,4 @@
-// The answers of the HTTP API.
+// Builds the responses of the HTTP API.
 #pragma once
 #include <cstdint>
 #include <string>

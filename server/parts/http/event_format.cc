@@ -20,7 +20,7 @@ bool read_id_number(std::string_view text, uint64_t& number) {
   return error == std::errc() && end == text.data() + text.size();
 }
 
-// The headers of a message of history.
+// The parsed headers of a message from the history service.
 struct HistoryHeaders {
   explicit HistoryHeaders(std::string_view block) {
     // This is the server's last header. Its line stands in for the version line of the publisher's
@@ -37,7 +37,7 @@ struct HistoryHeaders {
   }
 
   std::string_view seq, time, gap, stream;
-  std::string_view own;  // the publisher's
+  std::string_view own;  // the publisher's headers
 };
 
 // CR, LF and CRLF all end a line of an event, so each line of the payload needs its own field.

@@ -18,7 +18,7 @@ enum class EventData : uint8_t {
 
 struct EventFormat {
   EventData data = EventData::json;
-  // The messages are those of history. They get an id, and positions become the events `start` and `gap`.
+  // True for messages from the history service. They get an id, and positions become the events `start` and `gap`.
   bool stored = false;
   bool chunked = false;  // each event is a chunk of HTTP
   bool operator==(const EventFormat&) const = default;
@@ -39,7 +39,7 @@ struct EventId {
 std::optional<EventId> read_event_id(std::string_view text);
 
 void append_event(std::string& out, const proto::Message& message, EventFormat format);
-// For the answer to a direct get.
+// Appends the event for a message that a direct get has returned.
 void append_fetched_event(std::string& out, const proto::StoredHeaders& headers,
                           std::string_view payload, EventFormat format);
 void append_start_event(std::string& out, uint64_t seq, std::string_view time, EventFormat format);

@@ -12,7 +12,7 @@ namespace pipit::http_api {
 namespace {
 
 constexpr int64_t kAwakeNs = 15'000'000'000;
-constexpr int kStuckMax = 4;  // times kAwakeNs
+constexpr int kStuckMax = 4;  // keepalive intervals without progress before a disconnect
 
 std::string history_subject(const Request& request) {
   if (!request.last_id) return "$PIPIT.NEW." + request.stream + "." + request.subjects[0];

@@ -1,6 +1,6 @@
 // EventStream: the answer to GET /sub, until the client disconnects. It subscribes, and detects a client that stops reading.
 //
-// With `stream=`, the subscription is one of history (server/parts/history/history.h). If the account has no such stream, a
+// With `stream=`, it subscribes to the history service (server/parts/history/history.h). If the account has no such stream, a
 // RemoteStream asks for the messages, and a plain subscription only announces them.
 //
 // Proxies close idle connections after 30 to 60 s, so an idle stream gets empty comments as
@@ -71,7 +71,7 @@ class EventStream {
   std::unique_ptr<RemoteStream> remote_;
   size_t last_event_bytes_ = 0;
   EventFormat format_;
-  uint8_t stuck_checks_ = 0;  // in a row
+  uint8_t stuck_checks_ = 0;  // consecutive checks without progress
   bool is_quiet_ = false;
 };
 

@@ -1,4 +1,4 @@
-// EventTexts: the events that were made of the message that is being delivered. So a message is formatted once for all event
+// EventTexts: caches the events for the message being delivered, so that it is formatted once for all event
 // streams of a reactor, and a large event is in memory once. SharedText saves the copies of small ones.
 //
 // One for each reactor, on its thread. It holds the message and its events until the reactor runs its timers.
@@ -37,7 +37,7 @@ class EventTexts {
   Reactor* reactor_ = nullptr;
   HeldMessage last_;
   std::string subject_;        // a copy, because an imported subject is not in a slab
-  std::vector<Event> events_;  // of last_
+  std::vector<Event> events_;  // last_ in each requested format
   std::string scratch_;
   MemberTimer<EventTexts> timer_{*this, &EventTexts::forget};
 };

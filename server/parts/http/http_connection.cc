@@ -150,7 +150,7 @@ void HttpConnection::on_deadline() {
 
 bool HttpConnection::read_head(std::string_view& bytes) {
   const size_t scanned = std::exchange(scanned_, bytes.size());
-  // Without another line end the head is not complete either.
+  // The head cannot have become complete unless the new bytes contain a line end.
   if (scanned > 0 && bytes.size() < net::kMaxHttpHead && bytes.find('\n', scanned) == bytes.npos)
     return false;
   net::HttpHead head;
@@ -340,7 +340,7 @@ void HttpConnection::open_events() {
   remote() == nullptr ? begin_events() : set_deadline(kHeadNs);
 }
 
-// The next messages are asked for when the client has taken the last ones.
+// Requests the next batch only after the previous one has been written to the client.
 bool HttpConnection::ask_remote_stream() {
   if (remote() == nullptr || !outbound_.empty()) return false;
   const std::optional<HeldMessage> request = remote()->next_request();
@@ -536,7 +536,7 @@ void HttpConnection::refuse(const Refusal& refusal) {
   answer(web::text_answer(refusal.status, refusal.text, cors_, !keeps_alive_));
 }
 
-// ---- The end.
+// ---- Closing.
 
 void HttpConnection::on_end(int sys_errno, uint16_t code, std::string_view why) {
   input_ended_ = true;
@@ -584,7 +584,7 @@ void HttpConnection::before_close() {
   shared_.lingering_close->keep(reactor_, std::move(stream), std::move(unsent), body_.rest());
 }
 
-// The endpoint keeps a stream in memory, which has the address of the client.
+// Leaves the endpoint a MemoryStream as a placeholder, which preserves the client's address.
 std::unique_ptr<net::ByteStream> HttpConnection::release_stream(std::string& unsent) {
   auto rest = std::make_unique<net::MemoryStream>(peer());
   outbound_.flush(*rest, reactor_.chunks());

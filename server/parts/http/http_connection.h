@@ -130,7 +130,7 @@ class HttpConnection final : public SocketClient, private static_files::FileDown
   void write(std::string_view text);
   void answer(std::string_view text);
   void refuse(const Refusal& refusal);
-  // The last bytes of the connection.
+  // Writes the final output before the connection closes.
   void write_end(int status, proto::CloseReason reason, std::string_view error);
   // Takes the stream from this connection. Pending bytes move to `unsent`.
   std::unique_ptr<net::ByteStream> release_stream(std::string& unsent);
@@ -152,7 +152,7 @@ class HttpConnection final : public SocketClient, private static_files::FileDown
   WriteProgress
       answer_progress_;  // between two checks of a long answer, even if the socket has room
   EventLag lag_;
-  size_t scanned_ = 0;  // bytes of a head that is not complete
+  size_t scanned_ = 0;  // the scanned bytes of an incomplete request head
   Step step_ = Step::head;
   bool keeps_alive_ = false;
   bool head_only_ = false;    // the method is HEAD

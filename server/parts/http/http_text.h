@@ -17,7 +17,7 @@ std::string answer_head(int status, std::string extra, bool close, std::string_v
 std::string answer_with_body(int status, std::string extra, bool close, std::string_view type,
                              std::string_view body);
 std::string text_answer(int status, std::string_view text, std::string_view extra, bool close);
-// What a HEAD request gets of an answer.
+// Strips the body from a response, for a HEAD request.
 std::string_view without_body(std::string_view answer);
 
 }  // namespace pipit::web

@@ -27,7 +27,7 @@ struct PresentedCredentials {
   std::vector<std::pair<std::string, std::string>> headers;  // as WsUpgrade::headers
   int64_t issued_ns = 0;  // when their token was issued, in Unix time, for logouts; 0: no token
 
-  size_t size() const;  // as an entry of LoginTokens
+  size_t size() const;  // the estimated memory of its entry in LoginTokens
 };
 
 class LoginTokens {

@@ -1,4 +1,4 @@
-// The part http: answers plain HTTP requests on the WebSocket port.
+// The optional part `http`, which answers plain HTTP requests on the WebSocket port.
 #include <memory>
 #include <utility>
 

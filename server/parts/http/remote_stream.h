@@ -52,7 +52,7 @@ class RemoteStream final : private StreamPolls::Reader {
   StreamPolls& polls_;
   const std::string inbox_, group_;  // the key of its group in polls_
   StreamFeed feed_;
-  std::optional<StreamPolls::Member> member_;  // from the first answer on
+  std::optional<StreamPolls::Member> member_;  // set after the first response
   MemberTimer<RemoteStream> retry_timer_{*this, &RemoteStream::on_retry};
 };
 

@@ -1,9 +1,9 @@
-// What one HTTP request asks for: its path, query and headers, checked.
+// Parses and validates the path, query and headers of an HTTP request.
 //
 //   POST /pub/SUBJECT                 publishes the body
 //   POST /req/SUBJECT?timeout=2s      sends the body as a request, and answers with the reply
 //   GET  /sub/SUBJECT?subject=OTHER   messages as server-sent events
-//   GET  /sub/SUBJECT?stream=STREAM   those that a stream has, from Last-Event-ID on
+//   GET  /sub/SUBJECT?stream=STREAM   stored messages, from Last-Event-ID on
 //   GET  /sub/SUBJECT?format=named    each event is the bare payload; see EventFormat
 //   GET  /sub/SUBJECT?token=TOKEN     with the login of POST /token
 #pragma once
@@ -43,10 +43,10 @@ struct Request {
   std::optional<EventId> last_id;  // of the last event that a reader of the stream has seen
   EventFormat format;
   std::string headers;     // a NATS header block, or empty
-  int64_t timeout_ns = 0;  // of a request
+  int64_t timeout_ns = 0;  // how long POST /req waits for the reply
   bool gzip = false;       // the body has to be inflated
 
-  // The bytes that count for a rate, beside the body.
+  // The bytes that count against the rate limit in addition to the body.
   size_t size() const;
 };
 

@@ -27,8 +27,8 @@ class RequestBody {
   // The time that a client has for a head, and for the beginning of a body.
   static constexpr int64_t kPatienceNs = 10'000'000'000;
 
-  RequestBody() = default;  // none
-  // Its bytes are dropped until keep() is called.
+  RequestBody() = default;  // an empty body
+  // The body's bytes are discarded until keep() is called.
   explicit RequestBody(const net::HttpHead& head);
   // Call it before the first read().
   void keep(bool is_gzip);
@@ -52,7 +52,7 @@ class RequestBody {
 
   // Starts the time in which the body has to arrive, or starts it again.
   void start_clock(int64_t now_ns) { begun_ns_ = now_ns; }
-  // The client is too slow if no more arrives in this time.
+  // The deadline for further bytes of the body.
   PeerWait wait() const;
 
   // Refuses a body that is malformed or too large, as far as it is known. Inflates one in gzip when it is complete.

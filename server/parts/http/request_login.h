@@ -19,7 +19,7 @@ namespace pipit::http_api {
 
 class RequestLogin {
  public:
-  // Both outlive it.
+  // Both arguments must outlive this object.
   RequestLogin(Admission& admission, LoginTokens& tokens)
       : admission_(admission), tokens_(tokens) {}
 

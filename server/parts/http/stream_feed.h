@@ -31,7 +31,7 @@ class StreamFeed {
   const std::string& api() const { return api_; }
   // The body of the next request. Empty if a request is in flight, or none is needed.
   std::string next_request();
-  // A part of an answer: appends events to `out`. Returns a text if the stream cannot be read. A stream that could be
+  // Appends the events for one reply message to `out`. Returns an error if the stream cannot be read. A stream that could be
   // read before may fail for some seconds.
   std::string take(const proto::Message& answer, std::string& out);
   // A message with this payload was published to the subject. It can be read once it is on the disk.
@@ -42,7 +42,7 @@ class StreamFeed {
   void ask_now() { wants_ = true; }
   // The next request only asks whether there is a newer message. False: it is reading anyway.
   bool poll();
-  // The time of the message that a poll has found; 0: none. Nothing: no poll was answered since the last call.
+  // The time of the message that a poll has found; 0: none. Returns nullopt if no poll was answered since the last call.
   std::optional<int64_t> take_found() { return std::exchange(found_ns_, std::nullopt); }
   // True if a request was already in flight at the previous call, and no response has arrived
   // since.
@@ -72,7 +72,7 @@ class StreamFeed {
   const EventFormat format_;
   uint64_t first_seq_ = 0;     // the start while read_ is unknown; 0: only new messages
   std::optional<Place> read_;  // of the message that was read last
-  size_t read_size_ = 0;       // of that message
+  size_t read_size_ = 0;       // the size of the last message read
   Place sent_;  // of the last event; after read_ where several messages have one time
   std::optional<int64_t> found_ns_;
   std::vector<size_t> announced_;  // hashes of payloads

@@ -22,10 +22,10 @@ class StreamPolls {
   static constexpr int64_t kEveryNs = 200'000'000;
   static constexpr size_t kGroupsAtOnce = 100;
 
-  // Neither function may join or leave.
+  // These callbacks must not call join() or leave().
   class Reader {
    public:
-    // False: it is busy, so another one is asked.
+    // Returns false if the reader is busy; another reader then polls.
     virtual bool poll() = 0;
     virtual void wake() = 0;
 
@@ -51,7 +51,7 @@ class StreamPolls {
 
  private:
   static constexpr int64_t kRestFactor = 20, kLongestRestNs = 15'000'000'000;
-  static constexpr int64_t kAnswerNs = 5'000'000'000;  // after it, another reader polls
+  static constexpr int64_t kAnswerNs = 5'000'000'000;  // poll timeout; another reader retries
 
   void poll(Group& group);
   void on_timer();

@@ -1,4 +1,4 @@
-// The part jetstream: opens the store, follows reloads, and closes the store after the last reactor.
+// The optional part `jetstream`, which opens the store, follows reloads, and closes the store after the last reactor.
 #include <memory>
 #include <mutex>
 #include <optional>
@@ -114,7 +114,7 @@ class JetStreamPart final : public ServerPart {
   PartContext& context_;
   Broker& broker_;
   std::optional<net::DescriptorReserve> descriptors_;  // for the files of the store
-  std::mutex mutex_;  // of jetstream_, once the reactors run, except on their threads
+  std::mutex mutex_;  // protects jetstream_ on non-reactor threads, once the reactors run
   std::unique_ptr<js::JetStream> jetstream_;
 #if PIPIT_MONITOR
   std::optional<JetStreamReports> reports_;

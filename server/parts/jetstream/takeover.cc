@@ -60,7 +60,7 @@ Options options_for_import(const Options& given, const std::vector<NatsStream>& 
   options.http_port = given.http_port;
   options.https_port = given.https_port;
   options.http_base_path = given.http_base_path;
-  options.monitor_page = false;  // it connects clients
+  options.monitor_page = false;  // the page would let clients connect
   if (given.https_port != 0) options.tls = given.tls;
   options.tls.verify_and_map = false;
   options.jetstream = given.jetstream;
@@ -107,7 +107,7 @@ class Takeover {
   std::string room_text(Server& server) const;
   void report_unused_streams() const;
 
-  // A link may lead to another disk, and a rename works on one disk only.
+  // Resolves symbolic links, because a rename cannot cross file systems.
   fs::path real_store() const {
     std::error_code error;
     fs::path real = fs::canonical(system_path(store_), error);
@@ -161,7 +161,7 @@ Result<void> Takeover::import_all() {
   // Locks other servers out of the store and the staging folder.
   auto lock = js::store::DiskVfs::open_directory(store_);
   if (!lock) return lock.take_error();
-  if (is_used_store(store_)) return {};  // one of them has just imported it
+  if (is_used_store(store_)) return {};  // another server has just finished the import
   Result<bool> filled = false;
   for (int attempt = 0; attempt < kImportAttempts && filled && !filled.value(); ++attempt)
     filled = fill_staging();

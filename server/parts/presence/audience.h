@@ -25,7 +25,7 @@ class Audience {
   struct Watcher {
     router::SubRef ref;
     Form form = Form::list;
-    bool has_list = false;  // from then on it gets changes
+    bool has_list = false;  // true once it has the full list, and gets only changes
   };
   using Watchers = std::list<Watcher>;
   static constexpr int64_t kNever = Roster::kNever;
@@ -63,7 +63,7 @@ class Audience {
 
 class Batch {
  public:
-  // What a partial list adds to each text.
+  // The JSON member that marks each message of a partial list.
   static constexpr std::string_view kPartial = R"(,"partial":true)";
 
   // For the watchers with this `form` and `has_list`. `caller` is the reactor of this thread.
@@ -81,7 +81,7 @@ class Batch {
 
   Reactor& caller_;
   std::shared_ptr<Content> content_;  // null without watchers
-  uint64_t reactors_ = 0;             // a bit for each
+  uint64_t reactors_ = 0;             // a bit mask of the watchers' reactors
   const Form form_;
   const bool is_partial_;
 };

@@ -1,4 +1,4 @@
-// The part presence: tells who is subscribed to a room.
+// The optional part `presence`, which reports who is subscribed to a room.
 #include "server/parts/presence/presence.h"
 #include "server/parts/presence/room_table.h"
 #include "server/server_part.h"

@@ -39,7 +39,7 @@ bool may_receive_in(const Endpoint& client, const SubscriptionRecord& sub, std::
 std::string_view room_of(const Endpoint& client, const SubscriptionRecord& sub) {
   const ServedSubject served = ServedSubject::of_subscription(sub.subject());
   if (served.kind == ServedSubject::Kind::presence) return {};
-  // The filter "a/#" of a device has a subscription to "a", too. Its sid has the wildcard.
+  // The MQTT filter "a/#" creates a subscription to "a", too. Its sid has the wildcard.
   if (client.way().protocol == Protocol::mqtt && sub.sid().find('#') != std::string_view::npos)
     return {};
   const std::string_view subject = served ? served.inner : sub.subject();

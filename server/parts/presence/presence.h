@@ -4,10 +4,10 @@
 //   {"joined":[{"id":"ben","name":"Ben"}],"left":[]}        each later one
 //
 // An entry that has not left may have "data": LoginProof::presence_data(). $PIPIT.COUNT.SUBJECT gets {"count":2} instead. Each
-// message has "partial":true while people of other fronts may be missing.
+// message has "partial":true while users of other front-end servers may be missing.
 //
 // If SUBJECT has wildcards, the subject of each message names its room. A message with the subscription's own subject comes
-// first, and replaces all earlier ones. It comes again when "partial" or the client's rights change.
+// first, and replaces all earlier ones. It comes again when "partial" or the client's permissions change.
 //
 // "id" is the client's identity. A client without an identity counts as a separate user, whose id
 // is "#" and its connection id, and whose name is the client name. It has no grace period, because

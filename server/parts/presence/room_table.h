@@ -38,7 +38,7 @@ class RoomTable {
   // How long watchers wait for the users of other front-end servers before they get a partial list.
   static constexpr int64_t kPatienceNs = kNsPerSecond;
 
-  // One subscription in a room, or a user of one other front. It is valid until leave() or unwatch().
+  // One subscription in a room, or a user of another front-end server. It is valid until leave() or unwatch().
   struct Seat {
     Room* room;
     Roster::User user;                     // after join()
@@ -70,12 +70,12 @@ class RoomTable {
   // Sends what is due. `caller` is the reactor of this thread.
   void report(Reactor& caller);
 
-  // ---- For an account whose rooms are on several fronts.
+  // ---- For an account whose rooms are on several front-end servers.
   // Each state of a room's local users has a version number: 0 without users, and otherwise higher
   // than all earlier ones.
   struct LocalChange {
     std::string room;
-    uint64_t after = 0, number = 0;  // the states before and after it
+    uint64_t after = 0, number = 0;  // the version numbers before and after the change
     std::string text;
   };
   struct LocalList {
@@ -111,7 +111,7 @@ class RoomTable {
 
     RoomTable& table;
     Scope& scope;
-    std::string_view subject;  // its key
+    std::string_view subject;  // points to the room's key in the map
     bool has_wildcard = false;
     Roster roster;
     Audience audience;
@@ -125,7 +125,7 @@ class RoomTable {
   struct Scope {
     const Account* account = nullptr;
     Rooms rooms, patterns;
-    std::function<void()> wake;  // null: it is not shared
+    std::function<void()> wake;  // null unless share() is in effect
     size_t max_local_bytes = 0;
     News news;
 

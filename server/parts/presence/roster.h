@@ -1,4 +1,4 @@
-// Roster: the users who are subscribed to one subject, here or at other fronts, and the JSON texts that report them.
+// Roster: the users who are subscribed to one subject, here or on other front-end servers, and the JSON texts that report them.
 //
 // A user is listed from the first report() after its first subscription, until the first report()
 // after its last subscription and its grace period have ended. The same rule, applied to local
@@ -51,7 +51,7 @@ class Roster {
     Texts listed, local;
   };
 
-  // Counts a subscription, or a front that has the user. A user keeps its first name and data while it is in the roster.
+  // Counts a subscription, or a front-end server that reports the user. A user keeps its first name and data while it is in the roster.
   User add(const Person& person, Place place);
   // Reverses add(). After its last removal from `place`, the user stays present until `leaves_ns`.
   void remove(User user, Place place, int64_t leaves_ns);
@@ -63,7 +63,7 @@ class Roster {
   Changes report(int64_t now_ns, size_t max_bytes, size_t max_local_bytes);
   // The listed users as {"present":[...]}. Those that do not fit follow as "joined".
   Texts list(size_t max_bytes) const;
-  // The same for the local users, with the limit of report().
+  // Like list(), for the local users and with the limit of report().
   Texts local_list(size_t max_local_bytes) const;
 
   size_t listed_count() const { return listed_count_; }
@@ -79,7 +79,7 @@ class Roster {
   void unsettle(User user, int64_t due_ns);
 
   Members members_;
-  std::vector<User> unsettled_;  // that may have to be reported
+  std::vector<User> unsettled_;  // users whose state may change at the next report()
   int64_t next_change_ns_ = kNever;
   size_t bytes_ = 0, listed_count_ = 0, local_count_ = 0;
 };

@@ -84,7 +84,7 @@ export class EditQueue {
   /** Unlike signOut(), it stores nothing: another tab has signed out, and may have cleared the storage already. */
   stopAccepting() { this.#signedOut.add(this.#lastOwner); }
 
-  /** @param {string | undefined} author One who is signed in. */
+  /** @param {string | undefined} author A user who is signed in. */
   acceptAgain(author) { this.#signedOut.delete(author); }
 
   close() { this.#isClosed = true; }
@@ -103,7 +103,7 @@ export class EditQueue {
     this.#load();
   }
 
-  /** @param {Session} session One of the owner. */
+  /** @param {Session} session A session of the current user. */
   resume(session) {
     this.#load();  // another tab may have been closed while offline
     this.#sending = { session, subjects: new Set() };
@@ -124,11 +124,11 @@ export class EditQueue {
     });
   }
 
-  /** Gives up all updates of a document, unless a provider still builds on them. @param {string} id Of a message in `waiting`. */
+  /** Discards all updates of a document, unless a provider still builds on them. @param {string} id Of a message in `waiting`. */
   discard(id) {
     const subject = this.waiting.find((message) => message.id === id)?.subject;
     if (subject === undefined || [...this.#providers].some((provider) => provider.subject === subject)) return;
-    this.#load();  // later ones of other tabs
+    this.#load();  // includes later updates from other tabs
     for (const update of this.#own.filter((each) => each.subject === subject)) this.#remove(update);
     this.#keep();
   }

@@ -133,7 +133,7 @@ export class History {
     const askForNewest = () => session.before(this.subject, kEnd, after === undefined && !startsAtTime ? this.#options.last : 1);
     let batch = await askForNewest();
     if (after && (batch.messages[0]?.seq ?? 0) < after) {
-      await session.before(this.subject, after + 1, 1);  // a front answers when its copy has reached the sequence
+      await session.before(this.subject, after + 1, 1);  // a front-end server answers when its copy has reached the sequence
       batch = await askForNewest();
     }
     if (!isCurrent()) return;

@@ -21,7 +21,7 @@ export class HubCheck {
   }
 
   /**
-   * Resolves with the host and port of a front that has the hub, once this one has lost it. Resolves with undefined when the
+   * Resolves with the host and port of a front-end server that reaches the hub, once this one has lost it. Resolves with undefined when the
    * session ends.
    * @param {() => string[]} subjects Those that the page follows, or fails to send to.
    */
@@ -46,7 +46,7 @@ export class HubCheck {
     return undefined;
   }
 
-  /** Asks over a connection of its own, so that the page keeps its front meanwhile. @param {string} url @param {string} subject */
+  /** Asks over a connection of its own, so that the page stays connected meanwhile. @param {string} url @param {string} subject */
   async #hasHub(url, subject) {
     let cancel = () => {};
     const wsFactory = async () => {

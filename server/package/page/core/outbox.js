@@ -107,7 +107,7 @@ export class Outbox {
     this.#page.changed();
   }
 
-  /** @param {Session} session One of the owner. */
+  /** @param {Session} session A session of the current user. */
   resume(session) {
     this.#load();  // another tab may have been closed while offline
     this.#sending = { session, ids: new Set(), searches: new Map() };
@@ -152,7 +152,7 @@ export class Outbox {
     this.#settle(entry, new SendError("The message was discarded.", waitingOf(entry), true));
   }
 
-  /** Gives the entry up if its deadline has passed, and otherwise sets its timer. Returns whether it may be sent. @param {Entry} entry */
+  /** Rejects the entry if its deadline has passed, and otherwise sets its timer. Returns whether it may be sent. @param {Entry} entry */
   #checkDeadline(entry) {
     if (entry.deadline === undefined) return true;
     clearTimeout(entry.timer);
@@ -169,7 +169,7 @@ export class Outbox {
   /** Whether the tab that wrote the entry has settled it. @param {Entry} entry */
   #isSettledElsewhere(entry) { return !entry.resolve && !this.#store.get(nameOf(entry)); }
 
-  /** @param {Entry} entry @param {number | SendError} outcome Its sequence, or why it is given up. */
+  /** @param {Entry} entry @param {number | SendError} outcome The stored sequence, or the error that ends the retries. */
   #settle(entry, outcome) {
     if (!this.#entries.delete(entry.id)) return;
     clearTimeout(entry.timer);
@@ -243,7 +243,7 @@ export class Outbox {
    */
   async #search(session, entries) {
     const [first] = entries, began = Date.now(), since = Math.min(...entries.map((entry) => entry.since));
-    // A front's copy may lack the newest messages. The stream itself names its last one when it refuses a wrong expectation.
+    // A front-end server's copy may lack the newest messages. The stream itself names its last one when it refuses a wrong expectation.
     const headers = Object.fromEntries(Object.entries(first.headers ?? {}).filter(([name]) => !isCondition(name)));
     headers["Nats-Expected-Last-Subject-Sequence"] = String(kEnd);
     let last;

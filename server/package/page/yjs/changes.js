@@ -32,7 +32,7 @@ export class Changes {
     doc.on("afterTransactionCleanup", this.#select);
   }
 
-  /** A load has passed on all that the stream lacks. */
+  /** Call it when a load has queued all content that the stream lacks. */
   compared() { this.isUncompared = this.#hasHeldEdits = false; }
 
   /** The whole document if edits are held back, because they are safe only together with it. */

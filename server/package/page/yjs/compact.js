@@ -169,7 +169,7 @@ async function lastSeqOf(pipit, subject) {
 }
 
 /**
- * The messages from the sequence `from` to just before `end`, oldest first. Unlike a feed, these requests tell whether a front's
+ * The messages from the sequence `from` to just before `end`, oldest first. Unlike a feed, these requests tell whether a front-end server's
  * copy lacks some.
  * @param {Pipit} pipit @param {string} subject @param {number} from @param {number} end
  */

@@ -87,7 +87,7 @@ struct ByteRange {
   uint64_t begin, end;  // it is empty if the file has none of these bytes
 };
 
-// Nothing: `header` is malformed or has several ranges, so the whole file is sent (RFC 9110, 14.2).
+// Returns nullopt if `header` is malformed or has several ranges, so the whole file is sent (RFC 9110, 14.2).
 std::optional<ByteRange> range_in(std::string_view header, uint64_t size) {
   constexpr std::string_view kUnit = "bytes=";
   const size_t dash = header.find('-');

@@ -22,7 +22,7 @@ class FileAnswer {
   FileAnswer(std::string folder, std::vector<std::string> hidden, const net::HttpHead& head,
              std::string extra, bool close);
 
-  // The next bytes for the client; the first ones begin with the head. Waits for the disk. Nothing: the file has changed
+  // The next bytes for the client; the first ones begin with the head. Waits for the disk. Returns nullopt if the file has changed
   // or cannot be read any more, so the connection has to end.
   std::optional<std::string> next();
   bool complete() const { return begun_ && left_ == 0; }
