@@ -95,7 +95,7 @@ class Server::Impl final : private BrokerOwner {
                    const ServerPart::Done& then);
   ReactorLoop& least_loaded();
   void place(Arrival&& arrival);
-  // A client whose credentials are checked.
+  // Opens an in-process client after its credentials have been checked.
   Result<std::shared_ptr<ClientLink>> admit(const ClientOptions& options,
                                             std::shared_ptr<const LoginGrant> grant);
   void close_listeners();

@@ -34,7 +34,7 @@ class SessionReports;
 class LinkReports {
  public:
   virtual ~LinkReports() = default;
-  // The remotes that have no connection, each as a sentence or with details.
+  // Both list the disconnected remotes, as sentences or with details.
   virtual std::vector<std::string> lost() = 0;
   virtual std::vector<LeafnodeInfo> unconnected() = 0;
   virtual std::vector<OutboxInfo> outboxes() = 0;
@@ -95,7 +95,7 @@ class ServerPart {
   // only reactor: passes the messages that the reactor has accepted to the store.
   virtual void write_last() {}
 
-  // These three come on the thread that reloads, one reload at a time. An error refuses the options.
+  // The reloading thread calls these three, one reload at a time. An error rejects the options.
   virtual Result<void> check_reload(const Options&) { return {}; }
   // These options have passed all checks, and become Broker::settings() next.
   virtual void prepare_reload(const Options&) {}
@@ -120,10 +120,10 @@ class ServerPart {
   }
 };
 
-// A constant for each part.
+// Describes a part. Each part defines one constant of this type.
 struct PartType {
   PartId id;
-  // Null: the build lacks this part.
+  // Null if the build omits this part.
   std::unique_ptr<ServerPart> (*make)(PartContext&) = nullptr;
   // The parts that it depends on.
   std::array<const PartType* (*)() noexcept, 3> brings = {};

@@ -19,7 +19,7 @@ class StartGate {
     lock.unlock();
     open();
   }
-  // Runs the tasks that wait, whatever is still expected.
+  // Opens the gate and runs the waiting tasks, even if calls of finish() are outstanding.
   void open() {
     std::unique_lock lock(mutex_);
     expected_ = 0;

@@ -6,7 +6,7 @@
 
 namespace pipit {
 
-// To hash several texts, pass the hash of the one before as `seed`.
+// To hash several strings, pass the previous hash as `seed`.
 uint64_t content_hash(std::string_view text, uint64_t seed = 0);
 
 }  // namespace pipit

@@ -72,9 +72,9 @@ class SharedText {
     const char* tail() const { return reinterpret_cast<const char*>(slab.bytes()) + used; }
   };
 
-  // The sheet that has this text, or on which it is to be written. Null: all have other texts.
+  // Returns the sheet that holds this text or can take it, or null if all hold other encodings.
   Sheet* sheet_for(Kind kind, std::string_view sid, const char* tail);
-  // Room for `size` bytes at the end of `sheet`. Null: no sheet is that large.
+  // Reserves `size` bytes at the end of `sheet`. Returns null if that exceeds a sheet's capacity.
   char* room(Sheet& sheet, size_t size);
   const Text* copy(Sheet& sheet, Kind kind, std::string_view text);
   const Text* write(Sheet& sheet, std::string_view sid, bool with_headers);

@@ -13,7 +13,7 @@ template <class T>
 struct SlabAllocator {
   using value_type = T;
 
-  // Null: nothing is counted.
+  // If `slabs` is null, the memory is not counted.
   explicit SlabAllocator(net::SlabPool* slabs) : pool(slabs) {}
   template <class Other>
   explicit SlabAllocator(const SlabAllocator<Other>& other) : pool(other.pool) {}

@@ -24,7 +24,7 @@ std::string normal_path(std::string_view path) {
   return out;
 }
 
-// "cpu,cpuacct" names cpu.
+// For example, "cpu,cpuacct" includes the controller "cpu".
 bool names_controller(std::string_view controllers, std::string_view wanted) {
   while (!controllers.empty()) {
     const size_t comma = std::min(controllers.find(','), controllers.size());

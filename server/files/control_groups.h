@@ -10,11 +10,11 @@ namespace pipit {
 inline constexpr const char* kControlGroupRoot = "/sys/fs/cgroup";
 
 struct ControlGroup {
-  std::string folder;  // it may not exist
+  std::string folder;  // may not exist
   bool version_2;
 };
 
-// The text of /proc/self/cgroup; empty: it cannot be read.
+// Returns the contents of /proc/self/cgroup, or an empty string if it cannot be read.
 std::string own_control_groups();
 // The groups of `controller`, such as "cpu", from that of the process up to the root. `root` is kControlGroupRoot,
 // `membership` a result of own_control_groups().

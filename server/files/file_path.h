@@ -1,4 +1,4 @@
-// Paths as text, by the rules of the system: Windows also has backslashes and drive letters.
+// Path string functions. On Windows they also handle backslashes and drive letters.
 #pragma once
 #include <cstddef>
 #include <cstdint>
@@ -11,7 +11,7 @@ namespace pipit {
 
 inline constexpr bool kWindowsPaths = std::filesystem::path::preferred_separator == '\\';
 
-// Where the folder of `path` ends; npos: it names no folder.
+// Returns the position of the last separator, or npos if `path` has no directory part.
 constexpr size_t last_separator(std::string_view path) {
   return path.find_last_of(kWindowsPaths ? "/\\" : "/");
 }

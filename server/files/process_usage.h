@@ -24,7 +24,7 @@ std::optional<uint64_t> open_files_by_kernel();
 class OpenFileCount {
  public:
   OpenFileCount();
-  // True if all are counted.
+  // Returns true when the count is complete.
   bool step();
   uint64_t files() const { return files_; }
 

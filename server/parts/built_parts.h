@@ -7,7 +7,7 @@
 
 namespace pipit {
 
-// In the order of PartId.
+// Returns the parts, sorted by PartId.
 PartList built_parts();
 // Validates the options for a server with these parts.
 void validate(const Options& options, ConfigFaults& faults);

@@ -37,7 +37,7 @@ inline constexpr LimitSize kClosedConnections{64};
 inline constexpr LimitSize kRememberedRates{128};           // rate state of disconnected users
 inline constexpr LimitSize kSocketBuffers{2048, 16 << 10};  // of one connection, in the kernel
 inline constexpr LimitSize kReadsOfPaused{64, 4096};        // input buffered for paused clients
-inline constexpr LimitSize kMail{32};                       // between reactors
+inline constexpr LimitSize kMail{32};                       // messages between reactors
 inline constexpr LimitSize kUnreadPages{16};  // unread monitoring responses; further requests wait
 inline constexpr LimitSize kGuardStep{64};    // growth after which memory is measured again
 
@@ -64,18 +64,18 @@ inline constexpr LimitSize kSegmentRecords{1024};  // a number, not bytes
 inline constexpr LimitSize kDisklessReuse{16};
 
 // ---- Streams and consumers.
-inline constexpr LimitSize kCounterCache{128};     // of each stream
-inline constexpr LimitSize kReadAhead{16};         // of all consumers
-inline constexpr LimitSize kDeliveriesInMail{64};  // on their way to another reactor
+inline constexpr LimitSize kCounterCache{128};     // per stream
+inline constexpr LimitSize kReadAhead{16};         // total for all consumers
+inline constexpr LimitSize kDeliveriesInMail{64};  // in transit to another reactor
 inline constexpr LimitSize kDeferredPublishes{32};
-inline constexpr LimitSize kDirectAnswers{32};  // on their way to a reactor
+inline constexpr LimitSize kDirectAnswers{32};  // in transit to a reactor
 inline constexpr LimitSize kRemoteArrivals{8};  // of each remote source; the rest is fetched again
 inline constexpr LimitSize kBackupWindow{64};
 
 // ---- MQTT.
-inline constexpr LimitSize kMqttUnstored{32, 256 << 10};  // of one publisher
+inline constexpr LimitSize kMqttUnstored{32, 256 << 10};  // per publisher
 inline constexpr LimitSize kMqttSlabs{8};                 // of a reactor; then publishers pause
-inline constexpr LimitSize kMqttSentAhead{16, 2048};      // of all queues
+inline constexpr LimitSize kMqttSentAhead{16, 2048};      // total for all queues
 
 }  // namespace sizes
 }  // namespace pipit

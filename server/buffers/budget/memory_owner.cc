@@ -13,7 +13,7 @@ constexpr uint64_t kSmallOwnerParts = 64;  // of the limit
 // otherwise leave free.
 constexpr uint64_t kSmallOwnersFactor = 15;
 
-// The most bytes by which `held` may grow, and stay within `factor` times what is free then.
+// The largest growth after which `held` is still within `factor` times the free memory.
 uint64_t room_by(uint64_t factor, uint64_t held, uint64_t free) {
   return (factor * free - std::min(held, factor * free)) / (factor + 1);
 }

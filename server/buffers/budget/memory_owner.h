@@ -37,7 +37,7 @@ class MemoryOwner {
   bool may_grow(uint64_t bytes) const { return use_->limit == 0 || bytes <= room(); }
   // Like may_grow(), for a new owner. Do not use it for an owner that is loaded from disk.
   bool may_start(uint64_t bytes) const;
-  // The most bytes that may_grow() allows now; UINT64_MAX without a limit.
+  // The largest growth that may_grow() currently allows; UINT64_MAX without a limit.
   uint64_t room() const;
   // Call this when a failed check makes the caller reject `bytes`, but not when the caller only
   // waits. It reports to the log and to health. It returns the error text for the client, which
@@ -60,7 +60,7 @@ class MemoryOwner {
   const std::string name_;
   MemoryUse::Accounts::value_type* account_;
   std::atomic<int64_t> bytes_{0};
-  std::atomic<bool> is_large_{false};  // it is among MemoryUse::large_owners_
+  std::atomic<bool> is_large_{false};  // listed in MemoryUse::large_owners_
 };
 
 // The budget records the bytes rounded up by at most two steps, and is updated only when they
@@ -74,7 +74,7 @@ class MemoryCharge {
 
   // Belongs to no budget, and reports nothing.
   MemoryCharge() = default;
-  // Without an owner. `use` outlives it.
+  // Creates a charge without an owner. `use` must outlive it.
   MemoryCharge(MemoryUse& use, MemoryKind kind, uint32_t step = kUsualStep)
       : use_(&use), step_(step), kind_(kind) {}
   // An owner may have many charges, on any threads.
@@ -88,7 +88,7 @@ class MemoryCharge {
   void set(size_t bytes) { change_to(static_cast<int64_t>(bytes)); }
   uint64_t bytes() const { return static_cast<uint64_t>(bytes_); }
 
-  // Null: it has none.
+  // Returns null if the charge has no owner.
   const std::shared_ptr<MemoryOwner>& owner() const { return owner_; }
   // Moves the bytes to another owner without checking its limit. `owner` must not be null.
   void set_owner(std::shared_ptr<MemoryOwner> owner);

@@ -15,7 +15,7 @@ class MemoryTally {
   MemoryTally(const MemoryTally&) = delete;
   MemoryTally& operator=(const MemoryTally&) = delete;
 
-  // The holder has `amount` now. Afterwards the counter is off by at most `step`, and exact if `amount` is 0.
+  // Sets this contribution. The counter is then off by at most `step`, and exact if `amount` is 0.
   void set(uint64_t amount, uint64_t step) {
     const uint64_t change = amount > reported_ ? amount - reported_ : reported_ - amount;
     if (change <= (amount == 0 ? 0 : step)) return;

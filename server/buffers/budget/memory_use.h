@@ -21,22 +21,22 @@ class MemoryOwner;
 
 // The `store_dir` of a store that keeps its files in memory.
 inline constexpr std::string_view kNoDisk = ":memory:";
-// The name of its MemoryOwner.
+// The name of that store's MemoryOwner.
 inline constexpr const char* kNoDiskOwner = "the store in memory";
 
 // The bytes of each kind reduce the free memory, unless its comment says otherwise.
 enum class MemoryKind : uint8_t {
   buffers,         // messages that wait for connections or are being received; count as free
-  connections,     // their state, with that of TLS, logins, and incomplete request heads
-  subscriptions,   // with presence and readers of history
+  connections,     // connection, TLS and login state, and incomplete request headers
+  subscriptions,   // including presence and history readers
   mqtt,            // sessions, their queues, and retained messages
-  outbox,          // messages on their way to a hub; in transit
+  outbox,          // messages being forwarded to a hub; in transit
   monitoring,      // answers that are being built or sent; in transit
   store_caches,    // data that can be read from disk again; counts as free
   store_indexes,   // the in-memory indexes of file streams
   store_writes,    // pending disk writes; in transit
-  memory_streams,  // their messages, with all overhead
-  consumers,       // their state, mostly unacknowledged messages
+  memory_streams,  // stored messages, including overhead
+  consumers,       // consumer state, mostly unacknowledged messages
   other,  // the server at rest; in the binary, all anonymous memory that no other kind explains
   // Monitoring does not list the kinds from here on.
   match_caches,  // shown among subscriptions; count as free
@@ -49,7 +49,7 @@ inline constexpr size_t kMemoryKinds = static_cast<size_t>(MemoryKind::other) + 
 enum class MemoryPressure : uint8_t {
   none,
   near_limit,  // caches shrink to their smallest size
-  at_limit,    // also, nothing is free
+  at_limit,    // as near_limit, and no memory is free
 };
 
 // The bytes of an owner, or of all owners in an account.
@@ -80,7 +80,7 @@ class MemoryUse {
   // The limit, minus an eighth for messages in transit, minus all memory that cannot be released
   // immediately. Requires a limit.
   uint64_t free_bytes() const;
-  // The largest first. Owners of less than 64 KiB are left out. Both take a lock.
+  // Both take a lock, and sort by descending size. Owners below 64 KiB are omitted.
   std::vector<MemoryHolding> largest_owners(size_t count) const;
   std::vector<MemoryHolding> largest_accounts(size_t count) const;
 
@@ -91,7 +91,7 @@ class MemoryUse {
 
   std::array<std::atomic<int64_t>, static_cast<size_t>(MemoryKind::attributed) + 1> gauges_{};
   mutable std::mutex mutex_;  // guards the members below; no callback runs under it
-  Accounts accounts_;         // the bytes of their owners; an entry is never removed
+  Accounts accounts_;         // bytes per account; entries are never removed
   std::set<const MemoryOwner*> large_owners_;
 };
 

@@ -15,7 +15,7 @@ inline constexpr uint64_t kMemoryOfTls = 24 * 1024, kMemoryOfTlsHandshake = 32 *
 inline constexpr size_t kMemoryOfReader = 512;  // a history reader, without its subject
 inline constexpr uint64_t kLeastMemoryLimit = 16 << 20;
 
-// What malloc takes for a block of `size` bytes.
+// The memory that malloc uses for a block of `size` bytes.
 constexpr size_t heap_bytes(size_t size) {
   return size == 0 ? 0 : std::max<size_t>((size + 8 + 15) / 16 * 16, 32);
 }

@@ -56,7 +56,7 @@ struct CallBudget {
 
 class MemoryLedger {
  public:
-  // `limit` 0: none. `log` gets warnings, on any thread; it may be null.
+  // A `limit` of 0 means no limit. `log` receives warnings on any thread, and may be null.
   explicit MemoryLedger(uint64_t limit, std::function<void(const std::string&)> log = nullptr);
   ~MemoryLedger();
   MemoryLedger(const MemoryLedger&) = delete;
@@ -121,7 +121,7 @@ class MemoryLedger {
 
  private:
   std::atomic<int64_t>& gauge(MemoryKind kind) const { return use_->gauge(kind); }
-  // Of the kinds from `first` to `last`.
+  // The total of the kinds from `first` to `last`.
   uint64_t sum_of(MemoryKind first, MemoryKind last) const;
   void on_refusal(const std::string& text);
 

@@ -48,7 +48,7 @@ std::string stream_fault(const Options& options, const WantedStream& stream, std
          std::string(why);
 }
 
-// `own` is the entry of `account` in the options; null: it has none.
+// `own` is the account's entry in the options, or null.
 std::vector<WantedStream> read_wanted(const Options& options, std::string_view account,
                                       const AccountOptions* own) {
   std::vector<WantedStream> wanted;
@@ -99,7 +99,7 @@ class StreamPlan {
         config->max_bytes = -1;
       streams_.put(config);
     }
-    // They were counted before.
+    // The existing streams were already counted.
     reserved.memory = memory;
     reserved.file = file;
   }
@@ -112,7 +112,7 @@ class StreamPlan {
       for (const WantedStream& stream : wanted)
         if (stream.config.mirror.has_value() == mirrors)
           (stream.fault.empty() ? waiting : unreadable).push_back(stream);
-    // A stream may need a subject or room that a later one gives up.
+    // A stream may need a subject or storage that a later one releases.
     for (size_t before = SIZE_MAX; waiting.size() < before;) {
       before = waiting.size();
       for (WantedStream& stream : std::exchange(waiting, {})) {
@@ -181,7 +181,7 @@ js::ServerLimits server_limits(const JetStreamOptions& options, const js::StoreL
   return limits;
 }
 
-// Why the streams in the server's own `jetstream` block have no account; empty: they have one.
+// Returns an error text if the streams of the top-level `jetstream` block belong to no account.
 std::string_view fault_of_owner(const Options& options) {
   const std::string& owner = options.jetstream.account;
   const bool others = std::ranges::any_of(options.account_options, [&](const AccountOptions& each) {
@@ -334,7 +334,7 @@ void settle_configured_streams(Broker& broker, js::Manager& manager) {
   }
   for (const WantedStream& stream : wanted) report(stream, stream.fault);
   broker.incidents.set_unapplied_streams(account, unapplied);
-  // An outbox may have waited for subjects that were given up just now.
+  // An outbox may have been waiting for subjects that these updates have released.
   settle_outbox_streams(broker, manager);
 }
 

@@ -88,7 +88,7 @@ void begin(Broker& broker, js::JetStream& jetstream, const std::string& account)
     warn_of_streams_without_part(broker, manager);
     manager.run_on_worker([&broker, &manager] { settle_configured_streams(broker, manager); });
     if (broker.owner != nullptr) broker.owner->on_streams_opened(account);
-    // A reload that came meanwhile found nothing to end.
+    // A concurrent reload could not disable this account yet, so apply the options again.
     follow_options(broker, jetstream);
   });
 }
@@ -180,7 +180,7 @@ Result<void> open_configured_streams(Broker& broker, js::JetStream& jetstream) {
 void change_jetstream_accounts(Broker& broker, js::JetStream& jetstream) {
   jetstream.later([&broker, &jetstream] {
     follow_options(broker, jetstream);
-    // In operator mode each new JWT leads here, and none changes the answer.
+    // In operator mode this runs for each new JWT, which cannot change the result.
     if (!broker.settings()->options.operators.enabled())
       warn_of_unreachable_streams(broker, jetstream);
   });

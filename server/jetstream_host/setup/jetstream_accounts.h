@@ -1,4 +1,4 @@
-// Which accounts have JetStream, at the start and after each reload.
+// Enables and disables JetStream for accounts, at startup and after each reload.
 #pragma once
 #include <functional>
 #include <vector>
@@ -17,7 +17,7 @@ class JetStream;
 
 js::AccountLimits jetstream_limits(const AccountJetStream& said);
 
-// Before the reactors run: opens the stored streams of all such accounts.
+// Opens the stored streams of all enabled accounts. Call it before the reactors run.
 Result<void> open_jetstream_accounts(Broker& broker, js::JetStream& jetstream);
 // Then creates and updates the configured streams. It fails, without changing any, only for errors
 // that do not depend on the store's contents.

@@ -24,7 +24,7 @@ void retire_outbox_stream(Broker& broker, js::Manager& manager, const std::strin
   };
   auto stream = read_stream_info(manager.execute_here(js::api::stream_info(name)), kWhere);
   if (stream.ok()) {
-    // First, so that no message is acknowledged between the count and the deletion.
+    // Update first, so that no message is acknowledged between the count and the deletion.
     StreamConfig config = stream.value().config;
     config.subjects = {"retired." + name};
     stream = read_stream_info(

@@ -14,7 +14,7 @@ namespace js {
 class Manager;
 }
 
-// The consumer by which an outbox reads its stream.
+// The name of the consumer that an outbox reads from.
 inline constexpr std::string_view kOutboxConsumer = "hub";
 
 // Any thread.
@@ -38,7 +38,7 @@ bool is_store_read_only(const Broker& broker);
 bool exceeds_file_store(const Broker& broker, const std::string& account, const LeafOutbox& outbox);
 
 struct OutboxStore {
-  std::string folder;         // of the store's files; empty: it has none, or the stream is missing
+  std::string folder;         // the store's directory; empty without files or without the stream
   int64_t restored_ns = 0;    // when the stream was restored from a backup; 0: it was not
   bool syncs_always = false;  // a confirmed write survives a power failure
 };

@@ -1,4 +1,4 @@
-// How the server itself creates or updates a stream that its options ask for.
+// Creates or updates a stream that the server's configuration declares.
 #pragma once
 #include <string>
 

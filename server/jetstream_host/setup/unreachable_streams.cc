@@ -31,7 +31,7 @@ bool all_users_have_accounts(const Options& options) {
   });
 }
 
-// Why clients cannot reach the streams of `account`, and what to do; empty: they can.
+// Returns why clients cannot access the account's streams, with a remedy; empty if they can.
 std::string way_to_streams(const Options& options, const std::string& account, bool is_enabled) {
   if (account != Accounts::kGlobal) {
     // The JWT of an operator's account may arrive later.

@@ -37,7 +37,7 @@ class Device {
 
   Endpoint& endpoint() const { return endpoint_; }
   Version version() const { return version_; }
-  // Only after the login.
+  // Valid only after authentication.
   MqttAccount& mqtt_account() const { return *mqtt_account_; }
   JsApiClient& api() const;
   // The limit for the bytes of queued messages that wait for the socket, and for the copies of unacknowledged messages.

@@ -69,7 +69,7 @@ bool GrantedFilters::match_queued(Endpoint& client, const Session& session, Send
     if (granted.shared != shared || (shared && is_wanted) || !granted.accepts(subject, is_own) ||
         !proto::matches(record.subject(), subject))
       return;
-    // Earlier releases have stored only the queue.
+    // Earlier releases stored only the queue name, without the filter's hash.
     if (!group.empty() && group != record.group() && group != record.queue()) return;
     if (shared && rights != nullptr && !rights->may_receive(subject, record.queue())) return;
     const std::string_view filter = record.sid().substr(0, record.sid().size() - granted.parent);

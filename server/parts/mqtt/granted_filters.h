@@ -17,7 +17,7 @@ namespace pipit::mqtt {
 
 // How a subscription receives QoS 1 and 2 messages.
 enum class Way : uint8_t {
-  live,   // from their publisher
+  live,   // directly from the publisher
   joins,  // it is new, and the queue does not have its filter yet
   moves,  // as `joins`, but it had QoS 0 before: it gets them live with QoS 0 meanwhile
   queue,
@@ -32,7 +32,7 @@ struct Granted {
   bool parent : 1 = false;  // the record for "a" that a filter "a/#" has beside that for "a.>"
   bool shared : 1 = false;
 
-  // For a subject that matches. `is_own`: the client itself has published the message.
+  // `subject` must match the filter. `is_own` is true if this client published the message.
   bool accepts(std::string_view subject, bool is_own) const {
     return !(no_local && is_own) && !(leading_wildcard && subject.front() == '$');
   }
@@ -63,12 +63,12 @@ class GrantedFilters {
   static constexpr size_t kScanned = 256;
 
   void set(const SubscriptionRecord& sub, const Granted& granted);
-  // Only after set() for this subscription.
+  // Valid only after set() was called for this subscription.
   Granted& of(const SubscriptionRecord& sub) { return granted_[sub.slot]; }
 
   // Call it before the client subscribes to `pattern`, unless that subscription is shared.
   void check_overlap(Endpoint& client, std::string_view pattern);
-  // False: no message matches two filters.
+  // Returns false only if no message can match two filters.
   bool may_overlap() const { return may_overlap_; }
   // The router delivers a message once for each filter that matches. True for the first of these deliveries. Keeps the slab
   // until forget_message(), so that no other message gets the same address.
@@ -97,8 +97,8 @@ class GrantedFilters {
  private:
   static std::vector<SubscriptionRecord*> look_up(Endpoint& client, std::string_view subject);
 
-  std::vector<Granted> granted_;  // by the slot of the record
-  net::SlabRef last_slab_;        // of note_message()
+  std::vector<Granted> granted_;  // indexed by the subscription's slot
+  net::SlabRef last_slab_;        // kept by note_message()
   const char* last_body_ = nullptr;
   bool may_overlap_ = false;
 };

@@ -34,7 +34,7 @@ std::string_view plain_headers(uint8_t qos);
 int64_t unix_time_ms();
 // `now_ms`: Unix time.
 std::string headers_of(uint8_t qos, const proto::mqtt::Properties& properties, int64_t now_ms);
-// Added to the headers of a message that was published with RETAIN.
+// Marks the headers of a message that was published with RETAIN.
 void mark_retained(std::string& headers);
 // Does nothing if `reply` is empty.
 void mark_response(std::string& headers, std::string_view reply);
@@ -52,10 +52,10 @@ std::string restore_headers(std::string& headers);
 // The reply subject of a live or stored message; empty if it has none.
 std::string_view reply_of(std::string_view headers, std::string_view reply);
 void mark_group(std::string& headers, std::string_view group);
-// Empty: it is not marked.
+// Returns an empty string if the headers name no group.
 std::string_view group_in(std::string_view headers);
 void mark_sender(std::string& headers, std::string_view hash);
-// Empty: it is not marked.
+// Returns an empty string if the headers name no sender.
 std::string_view sender_in(std::string_view headers);
 // `stored_ns` is 0 for a copy made at publish time; missed_at() then returns 0, too.
 void mark_missed(std::string& headers, int64_t stored_ns, uint8_t qos);
@@ -64,7 +64,7 @@ std::optional<int64_t> missed_at(std::string_view headers);
 uint64_t content_key(std::string_view subject, std::string_view payload);
 
 bool is_marked_retained(std::string_view headers);
-// The QoS of the publisher. Nothing: the message was not published by an MQTT client.
+// Returns the publisher's QoS, or nullopt if no MQTT client published the message.
 std::optional<uint8_t> qos_in(std::string_view headers);
 // Omits properties that a client would have to reject. `is_queued`: the headers come from
 // $MQTT_msgs.

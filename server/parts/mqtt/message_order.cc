@@ -121,7 +121,7 @@ void MessageOrder::take_until(uint64_t position, Taken& taken) {
     at = at->first.second <= position ? remove(at, taken) : std::next(at);
 }
 
-// Takes the messages that wait for nothing.
+// Removes the held messages that no longer have to wait.
 void MessageOrder::take_free(Taken& taken) {
   if (expected_ == 0 ? backlog_ != 0 : holds_all()) return;
   for (auto at = entries_.begin(); at != entries_.end();)

@@ -32,9 +32,9 @@ class MessageOrder {
 
   // Declares that messages queued before this Unix time were not passed to expect().
   void begin_backlog(int64_t unix_ns);
-  // `key`: as content_key().
+  // `key` is the message's content_key().
   void expect(Sender sender, uint64_t key);
-  // Whether a live message has to be held. A retained one has to unless empty().
+  // Whether a live message must be held. A retained message must be held unless empty().
   bool holds(Sender sender) const;
   void hold(DueMessage message);
 
@@ -42,7 +42,7 @@ class MessageOrder {
   struct Arrival {
     Released before, after;
   };
-  // `stored_ns`: when the queue got it, Unix time.
+  // `stored_ns` is the Unix time at which the message was queued.
   Arrival arrive(Sender sender, uint64_t key, int64_t stored_ns);
 
   // Counts the calls of begin_backlog(), expect() and hold().

@@ -25,7 +25,7 @@ constexpr int64_t kDeviceGoodbyeNs = 2 * kNsPerSecond;
 constexpr int64_t kSilenceNsPerSecond = kNsPerSecond * 3 / 2;
 // Before CONNECT is accepted no packet may be larger: a will of 64 KiB, and texts of 64 KiB each.
 constexpr size_t kMaxFirstPacket = 512 * 1024;
-// What a PUBLISH may have beside its payload: the topic and properties.
+// The maximum size of a PUBLISH packet's topic and properties.
 constexpr size_t kMaxPublishHead = 256 * 1024;
 constexpr uint8_t kQos2Flag = 4;  // of a PUBLISH
 constexpr std::string_view kWrongPort =
@@ -273,7 +273,7 @@ void MqttConnection::reject(CloseReason reason, std::string_view error) {
                       : "timed out waiting for the first packet: " + std::string(kWrongPort));
     return close(reason);
   }
-  // A CONNACK with an error would keep some clients from coming back.
+  // Some clients would stop reconnecting after a CONNACK with an error.
   if (state_ == State::joins && error.empty()) return close(reason);
   Reason why = Reason::not_authorized;
   if (reason == CloseReason::auth_timeout)
@@ -349,7 +349,7 @@ void MqttConnection::leave_for_move() {
   fail(Reason::server_busy, {}, CloseReason::kicked);
 }
 
-// A device that has not sent CONNACK yet is asked again.
+// If CONNACK is not sent yet, this does nothing, and SessionMaintenance calls it again.
 void MqttConnection::save_anew() {
   if (state_ != State::open) return;
   if (queue_ != nullptr) return queue_->save_session(nullptr);

@@ -117,7 +117,7 @@ class MqttConnection final : public SocketEndpoint<MqttConnection>,
   void on_acknowledgement(proto::mqtt::Packet type, std::string_view body);
   void on_disconnect(std::string_view body);
   void end_session();
-  // Sets the time of the window's next tick, or none if nothing may have to be repeated.
+  // Schedules the window's next tick, or cancels it if no message can need resending.
   void plan_tick();
   PeerWait tick_wait() const;
   void arm_timer();
@@ -125,7 +125,7 @@ class MqttConnection final : public SocketEndpoint<MqttConnection>,
   bool resize_window();
 
   // mqtt_connection_login.cc
-  // Counts it among the connections. False: it is one too many.
+  // Counts this client against max_connections. Returns false if it exceeds the limit.
   bool stop_awaiting_connect();
   void on_connect(uint8_t flags, std::string_view body);
   bool accept_will(const proto::mqtt::Will& will);
@@ -143,10 +143,10 @@ class MqttConnection final : public SocketEndpoint<MqttConnection>,
   // mqtt_connection_publish.cc
   void on_publish(uint8_t flags, std::string_view body);
   bool resolve_topic(proto::mqtt::PublishPacket& packet);
-  // True if the topic belongs to the server.
+  // True if the topic is reserved for the server.
   bool is_reserved(std::string_view topic, bool to_read = false) const;
   void publish_packet(const proto::mqtt::PublishPacket& packet);
-  // True: `memory_limit` leaves no room to retain the message, and the client has got the refusal.
+  // Returns true after rejecting a message that `memory_limit` leaves no room to retain.
   bool refuse_retained(const proto::mqtt::PublishPacket& packet, const proto::Message& message,
                        const net::SlabRef& slab);
   Qos2Publishes& qos2();
@@ -174,7 +174,7 @@ class MqttConnection final : public SocketEndpoint<MqttConnection>,
   Reason listen_to(std::string_view pattern, std::string_view queue, const std::string& sid,
                    const Granted& granted);
   bool remove_filter(std::string_view filter);
-  // True: the session has changed.
+  // Returns true if the session has changed.
   bool leave_refused_groups();
 
   // mqtt_connection_retained.cc
@@ -185,9 +185,9 @@ class MqttConnection final : public SocketEndpoint<MqttConnection>,
   bool continue_search(size_t& looks);
   void send_found(const std::string& filter, std::vector<RetainedRef> found);
   void send_retained(const std::string& filter, const RetainedMessage& retained);
-  // During a search that does not hold `live`. May be called inside a delivery.
+  // Call it during a search if `live` is not being held. May be called inside a delivery.
   void send_retained_before(const proto::Message& live);
-  // During a search. False: the caller has to send the message.
+  // Call it during a search. If it returns false, the caller must send the message.
   bool hold_live(const Sending& sending);
   void release_live();
 
@@ -219,7 +219,7 @@ class MqttConnection final : public SocketEndpoint<MqttConnection>,
   std::unique_ptr<RetainedSearch> search_;      // null: none is running
   std::unique_ptr<WillMessage> will_;
   std::unique_ptr<std::map<uint16_t, std::string>> aliases_;
-  Publication* publishing_ = nullptr;  // during route()
+  Publication* publishing_ = nullptr;  // set only during route()
   int64_t tick_ns_ = 0;                // when the window's next tick is due; 0: never
   uint32_t session_expiry_s_ = 0;
   uint32_t max_packet_ = 0;  // the client's maximum packet size; 0: no limit
@@ -230,7 +230,7 @@ class MqttConnection final : public SocketEndpoint<MqttConnection>,
   bool is_named_here_ : 1 = false;  // the server assigned its client id
   bool is_bridge_ : 1 = false;      // see ConnectPacket
   bool is_awaited_ : 1 = false;     // it counts in Broker::awaited_connects
-  bool has_spoken_ : 1 = false;     // it has sent a byte
+  bool has_spoken_ : 1 = false;     // the client has sent at least one byte
   bool sends_will_ : 1 = false;     // it closes, and the will is due
   bool awaits_end_ : 1 = false;     // after DISCONNECT, the client closes the connection
 };

@@ -26,7 +26,7 @@ namespace {
 
 // Bytes pending after which a device is flushed within a turn.
 constexpr size_t kFlushedEarly = 64 * 1024;
-constexpr size_t kRetainedPerTurn = 2048;  // of those that have waited for the client
+constexpr size_t kRetainedPerTurn = 2048;  // limits the waiting messages sent per turn
 constexpr int64_t kOwnDelayMs = 1000;
 
 bool is_imported(std::string_view headers, uint8_t qos) {
@@ -112,7 +112,7 @@ Delivered MqttConnection::deliver(const router::SubRef& ref, const proto::Messag
   Delivered result = Delivered::yes;
   const size_t size = is_live ? message.payload.size() : 0;
   const auto max_pending = to_size(reactor_.settings().options.max_pending);
-  // A client that keeps reading loses the order rather than its connection.
+  // Sacrifice the message order instead of disconnecting a client that is still reading.
   if (order != nullptr && order->messages().bytes() > max_pending / 4) [[unlikely]] {
     order->send(order->messages().release_until(UINT64_MAX));
     if (closing_) return Delivered::no;
@@ -287,7 +287,7 @@ void MqttConnection::on_releases(const std::vector<uint16_t>& saved) {
   send_waiting();
 }
 
-// PUBACK, PUBCOMP, or a PUBREC that refuses the message.
+// Handles PUBACK, PUBCOMP, or a PUBREC that rejects the message.
 void MqttConnection::end_flight(uint16_t packet_id) {
   const std::optional<InflightMessage> flight = window_.remove(packet_id);
   if (!flight) return;

@@ -23,7 +23,7 @@ using proto::mqtt::Property;
 
 namespace {
 
-constexpr uint16_t kTopicAliases = 32;  // that a client may use
+constexpr uint16_t kTopicAliases = 32;  // the maximum per client
 
 // The largest packet size at which no PUBLISH can exceed `max_payload`, assuming a one-character
 // topic. 0: every packet fits.
@@ -267,7 +267,7 @@ void MqttConnection::begin(bool resumes) {
   pauses().resume(Pause::mqtt_session);
 }
 
-// After CONNACK.
+// Restores the session after CONNACK has been sent.
 void MqttConnection::resume() {
   Session& own = queue_->session();
   own.expiry_s = session_expiry_s_;

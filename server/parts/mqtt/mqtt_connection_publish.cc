@@ -1,4 +1,4 @@
-// What a device publishes: each PUBLISH becomes a message of the account, with the header Nmqtt-Pub.
+// Handles a device's PUBLISH packets. Each becomes a NATS message with the header Nmqtt-Pub.
 #include <algorithm>
 #include <optional>
 #include <utility>
@@ -65,7 +65,7 @@ void MqttConnection::on_publish(uint8_t flags, std::string_view body) {
   publish_packet(packet);
 }
 
-// A topic may be named once and then by a number, its alias.
+// Registers or resolves a topic alias, and validates the topic.
 bool MqttConnection::resolve_topic(PublishPacket& packet) {
   const uint16_t alias = packet.properties.topic_alias;
   if (packet.properties.has(Property::topic_alias)) {

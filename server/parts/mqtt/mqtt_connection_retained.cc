@@ -36,7 +36,7 @@ void MqttConnection::begin_search() {
   line.push_back(origin());
 }
 
-// One such task is posted as long as `line` is not empty.
+// Exactly one such task is pending while `line` is not empty.
 void MqttConnection::search_in_next_turn(Reactor& reactor, std::vector<Origin>& line) {
   reactor.mailbox().post([&reactor, &line] {
     for (size_t looks = kLooksPerTurn; looks > 0 && !line.empty();) {
@@ -86,7 +86,7 @@ bool MqttConnection::continue_search(size_t& looks) {
 
 void MqttConnection::send_found(const std::string& filter, std::vector<RetainedRef> found) {
   for (RetainedRef& retained : found) {
-    // The client may have got the newer message already.
+    // The client may already have received the newer message.
     if (retained->is_outdated.load(std::memory_order_relaxed)) {
       const std::vector<RetainedRef> now =
           mqtt_account_->retained().find(retained->held.message.subject);
@@ -143,7 +143,7 @@ void MqttConnection::send_retained_before(const proto::Message& live) {
 
 bool MqttConnection::hold_live(const Sending& sending) {
   RetainedSearch& search = *search_;
-  // A client that keeps reading loses the order between topics rather than its connection.
+  // Sacrifice the order between topics instead of disconnecting a client that is still reading.
   if (search.holds_live && search.bytes > bytes_ahead()) {
     release_live();
     send_retained_before(sending.message);

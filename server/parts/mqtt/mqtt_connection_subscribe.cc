@@ -95,7 +95,7 @@ void MqttConnection::on_subscribe(std::string_view body) {
       adds_permissions ? nullptr : &changes);
 }
 
-// Before the filter is added or removed.
+// Call it before the filter is added or removed.
 void MqttConnection::note_change(std::string_view filter, FilterChanges& changes) const {
   if (queue_ == nullptr) return;
   const auto [change, is_first] = changes.try_emplace(std::string(filter));
@@ -138,7 +138,7 @@ void MqttConnection::remember_filter(std::string_view filter, Way before) {
   queue_->begin_move();
 }
 
-// The queue has the new subscriptions, or could not take them.
+// Called when the queue has accepted or rejected the new subscriptions.
 void MqttConnection::end_moves(Subscribing& subscribing, const Result<void>& result) {
   bool is_changed = false;
   for (Subscribing::One& one : subscribing.filters) {
@@ -166,7 +166,7 @@ void MqttConnection::finish_subscribe(const Subscribing& subscribing) {
   begin_search();
 }
 
-// Before the session is saved, because the new filters get messages meanwhile.
+// Runs before the session is saved, because the new filters receive messages during the save.
 void MqttConnection::plan_search(const Subscribing& subscribing) {
   search_ = std::make_unique<RetainedSearch>();
   search_->subscribed_ns = net::Loop::unix_ns();

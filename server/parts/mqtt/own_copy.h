@@ -26,9 +26,9 @@ inline HeldMessage own_copy(const proto::Message& message) {
 
 // The overhead of a slab: its own header and the allocator's.
 inline constexpr size_t kSlabOverhead = sizeof(net::Slab) + 32;
-// The memory that such a copy refers to.
+// The memory used by a result of own_copy().
 inline size_t weight_of(const HeldMessage& copy) { return copy.slab.capacity() + kSlabOverhead; }
-// The same for a copy that would be made of `message`, roughly.
+// Estimates the memory that own_copy() would use for `message`.
 inline size_t weight_of(const proto::Message& message) {
   return message.subject.size() + message.reply.size() + message.headers().size() +
          message.body().size() + kSlabOverhead;

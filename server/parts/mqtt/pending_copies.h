@@ -27,7 +27,7 @@ class PendingCopies {
     Share share;  // the target session; without a hash, all matching sessions
     uint8_t qos = 1;
     bool is_in_stream = false;
-    bool by_device = false;  // of this server or of another one
+    bool by_device = false;  // published by a local or remote MQTT client
     Sender sender = kNoSender;
     // Set by PendingCopies:
     std::shared_ptr<const js::PublishResult> result = {};  // null unless `is_in_stream`

@@ -38,7 +38,7 @@ void PendingWrites::store(const Publication& routed, std::vector<Share>&& shares
     if (packet_id != 0) device_.acknowledge(Packet::puback, packet_id, Reason::not_authorized);
     return;
   }
-  // Only version 5 can refuse a message.
+  // Only MQTT 5 can report a failure in PUBACK, so retry for older clients.
   publish->insists = packet_id != 0 && device_.version() != Version::v5;
   publish->done = device_.while_open(
       [this, packet_id, units = count_unstored(routed.message)](const Result<void>& result) {
@@ -124,7 +124,7 @@ uint32_t PendingWrites::count_unstored(const proto::Message& message) {
   units_ += units;
   if (units_ >= kMaxUnits) client.pauses().pause(Pause::mqtt_store);
   if (reactor.disk_is_behind()) client.pauses().wait_for_disk();
-  // A full store is never behind, and its refusals free the messages only after this turn.
+  // A full store never reports a backlog, and rejected messages are freed only after this turn.
   if (MemoryGuard& memory = reactor.memory();
       memory.has_limit() && memory.slabs().bytes() > sizes::kMqttSlabs.of(limit) &&
       !client.closing())

@@ -1,4 +1,4 @@
-// PendingWrites: the messages of one client that are on their way into the store, and the answers that wait for them.
+// PendingWrites: one client's messages that are being stored, and the replies that wait for them.
 //
 // PUBACK packets are sent in the order of their PUBLISH packets, however long each write takes. All
 // clients share one JsApiClient, which is never paused, so this class pauses its own client while
@@ -29,7 +29,7 @@ struct Publication {
   bool retain = false, is_will = false;
   // Set by Device::route():
   bool is_refused = false;
-  bool is_retained = false;  // it has changed Retained
+  bool is_retained = false;  // the message has changed a retained value
   std::string mapped = {};   // its subject, if a mapping has changed it and it may be stored
 
   std::string_view subject() const { return mapped.empty() ? message.subject : mapped; }
@@ -75,9 +75,9 @@ class PendingWrites {
   void send_delayed(std::string& answer);
 
   Device& device_;
-  std::weak_ptr<StoredPublish> last_stored_;  // with QoS 1, while any message waits for the disk
-  Sender sender_ = kNoSender;                 // until its first message
-  uint32_t units_ = 0;                        // that wait for the disk
+  std::weak_ptr<StoredPublish> last_stored_;  // the latest QoS 1 write, while writes are pending
+  Sender sender_ = kNoSender;                 // assigned at the first publish
+  uint32_t units_ = 0;                        // total of the pending writes
 };
 
 }  // namespace pipit::mqtt

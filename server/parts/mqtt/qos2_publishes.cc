@@ -28,7 +28,7 @@ ReceivedPublishes& Qos2Publishes::received() {
 
 void Qos2Publishes::receive(uint16_t packet_id, ReceivedPublish&& publish) {
   if (const auto known = received().find(packet_id); known != received().end()) {
-    // Otherwise its PUBREC follows.
+    // If the message is still being stored, PUBREC is sent after that write.
     if (known->second.is_stored) device_.acknowledge(Packet::pubrec, packet_id);
     return;
   }

@@ -28,7 +28,7 @@ class Qos2Publishes {
   Qos2Publishes(Device& device, PendingWrites& writes, SessionQueue* queue)
       : device_(device), writes_(writes), queue_(queue) {}
 
-  // True if a PUBLISH with this packet id is a repetition.
+  // True if a PUBLISH with this packet id is a retransmission.
   bool contains(uint16_t packet_id) { return received().contains(packet_id); }
   // Closes the connection if there is no room for the message.
   void receive(uint16_t packet_id, ReceivedPublish&& publish);

@@ -25,7 +25,7 @@
 namespace pipit::mqtt {
 namespace {
 
-// Null: no outbox of the account has this subject.
+// Returns null if no outbox of the account covers this subject.
 const LeafOutbox* outbox_of(const JsApiClient& api, std::string_view subject) {
   Reactor& reactor = api.reactor();
   for (const LeafRemote& remote : reactor.settings().options.leafnodes.remotes)
@@ -224,7 +224,7 @@ void Records::store(JsApiClient& api, const std::shared_ptr<StoredPublish>& publ
   for (const Share& share : publish->shares) publish->left += int{share.is_due};
   if (publish->received_seq != 0) publish->handover = handovers_.begin();
   if (publish->left == 0) return parts_done(api, publish);
-  // First, so that the other copies do not take the last room of the store.
+  // Write to the outbox first, so that the other copies cannot use up the store's last space.
   if (outbox != nullptr) write_to_outbox(api, publish, outbox->stream);
   if (to_retained) {
     retained_writes_.begin(publish->subject, api.reactor().index());
@@ -358,7 +358,7 @@ void Records::rewrite_retained(JsApiClient& api, std::string subject) {
 
 void Records::drop_marker(JsApiClient& api, uint64_t seq) {
   constexpr size_t kMostCalls = 10'000;
-  if (api.calls() >= kMostCalls) return;  // the next start finds it
+  if (api.calls() >= kMostCalls) return;  // the next startup deletes the marker
   api.call(js::api::delete_message("$MQTT_rmsgs", seq), nullptr);
 }
 
@@ -410,7 +410,7 @@ bool Records::may_keep(JsApiClient& api, const std::shared_ptr<StoredPublish>& p
   if (publish->attempts > 1 || !publish->held.slab) return true;
   const size_t bytes =
       sizeof(StoredPublish) + publish->subject.size() + weight_of(publish->held.message);
-  // Each attempt copies all of them.
+  // Each retry copies all waiting messages.
   if (const uint64_t needed = 2 * bytes + retried_->bytes(); !retried_->may_grow(needed)) {
     (void)retried_->refuse(needed);
     return false;
@@ -424,7 +424,7 @@ bool Records::may_keep(JsApiClient& api, const std::shared_ptr<StoredPublish>& p
 // May be called inside a delivery.
 void Records::end_attempt(JsApiClient& api, const std::shared_ptr<StoredPublish>& publish) {
   constexpr int kMostAttempts = 60;  // one a second
-  // Also after an error: a full store gets room only if queues may forget messages.
+  // Do this after an error too: a full store regains space only if queues can delete messages.
   if (publish->received_seq != 0) handovers_.end(publish->handover);
   if (publish->result.ok() ||
       !(publish->insists ? may_pass(publish->result) : awaits_stream(api, publish->result)) ||

@@ -35,15 +35,15 @@
 
 namespace pipit::mqtt {
 
-// A message on its way into the queues, into an outbox, or to the retained messages on the disk.
+// A message that is being written to the queues, an outbox or the retained message stream.
 struct StoredPublish {
   HeldMessage held;
-  std::string subject;  // under which it was routed
-  std::string user;     // who has published it; for retained messages
+  std::string subject;  // after subject mapping
+  std::string user;     // the publisher; set for retained messages
   Sender from = kNoSender;
   std::string id;  // a message with the same id is queued once; empty: none
   uint8_t qos = 0;
-  // What is still to be written.
+  // The destinations that still need a write.
   bool to_queues = false, to_retained = false;
   bool to_outbox = false;  // if an outbox has its subject
   std::vector<Share> shares;
@@ -53,7 +53,7 @@ struct StoredPublish {
   std::string received_subject;
   // Retry while the store is full, because the publisher cannot receive an error.
   bool insists = false;
-  std::function<bool()> gives_up;  // asked before each new attempt; null: never
+  std::function<bool()> gives_up;  // returns true to cancel a retry; may be null
   // Null: nobody waits. It may be called inside a delivery, or before store() returns.
   std::function<void(const Result<void>& result)> done;
   bool is_denied = false;  // nothing is written, and `done` gets Errc::denied
@@ -93,7 +93,7 @@ class Records {
   // Writes only what the session has for these filters. Session::stored_changes has to count them already.
   void save_change(JsApiClient& api, const Session& session,
                    const std::vector<std::string>& filters, Done done);
-  // `hash`: of the client id.
+  // `hash` is the hash of the client id.
   static void drop_changes(JsApiClient& api, std::string_view hash, Done done);
   // Deletes the session's record, changes, releases and received QoS 2 messages.
   void drop_session(JsApiClient& api, const Session& session, Done done);
@@ -108,7 +108,7 @@ class Records {
   // Until resume(), store() on this reactor only collects its messages, in their order. Publishers get no acknowledgement.
   void pause(const JsApiClient& api);
   void resume(JsApiClient& api);
-  // [that reactor] Its JsApiClient has closed.
+  // [that reactor] Drops the collected messages, because the reactor's JsApiClient has closed.
   void drop_paused(size_t reactor) { paused_[reactor].reset(); }
   // [any thread] The headers of a retained message in $MQTT_rmsgs. For an empty body, they mark a
   // deletion.
@@ -128,10 +128,10 @@ class Records {
   void save_received(JsApiClient& api, std::string_view client_id, uint16_t packet_id,
                      const proto::Message& message, JsApiClient::Written done);
   static std::string received_subject(std::string_view client_id, uint16_t packet_id);
-  // The headers of its record. `copies`: the value of kQueuedCopies; empty: none.
+  // The headers of a record in $MQTT_qos2in. `copies` is the value of kQueuedCopies, or empty.
   static std::string received_headers(const proto::Message& message, std::string_view copies = {});
   static void drop_received(JsApiClient& api, uint64_t seq, Done done);
-  // The message id of a copy of such a message. `group`: of a share; else empty.
+  // The message id of a QoS 2 message's copy. `group` is empty except for a shared subscription.
   static std::string id_of_copy(uint64_t received_seq, std::string_view group);
   static std::string id_of_outbox_copy(uint64_t received_seq);
   // Runs `task`, now or later, when a queue may forget the messages with QoS 2 that it has sent by now: see Handovers.

@@ -28,7 +28,7 @@
 
 namespace pipit::mqtt {
 
-// A message on its way to the client. It is a view; DueMessage owns its bytes, and describes the other fields.
+// A view of an outgoing message. DueMessage is the owning form, and documents the other fields.
 struct Sending {
   const proto::Message& message;
   const net::SlabRef& slab;
@@ -49,9 +49,9 @@ struct Sending {
   bool is_from_queue() const { return stream_seq != 0 || copy_of_seq != 0; }
 };
 
-// For a message that has to wait.
+// Copies a message that cannot be sent yet.
 DueMessage copy_to_keep(const Sending& sending);
-// For a message that was sent, and that the session's next connection has to repeat.
+// Copies a sent message, so that the session's next connection can resend it.
 DueMessage copy_to_repeat(const Sending& sending, uint16_t packet_id);
 Sending sending_of(const DueMessage& due);
 
@@ -71,11 +71,11 @@ class SendWindow {
   bool resize(uint32_t max_ack_pending, uint32_t max_qos2_pending = UINT32_MAX);
   // How many messages may be unacknowledged.
   uint16_t size() const { return size_; }
-  // How many more messages fit, after all that wait.
+  // The number of additional messages that fit, after the waiting ones.
   size_t room() const;
 
   // ---- Messages that wait.
-  // False: the caller has to keep() the message.
+  // If this returns false, the caller must keep() the message.
   bool may_send(const Sending& sending, Releases releases) const {
     return (waiting_ == nullptr || may_overtake(sending)) &&
            (sending.qos == 0 || has_room(sending.qos, queued_id_of(sending), releases));
@@ -96,7 +96,7 @@ class SendWindow {
   void drop_messages();
 
   // ---- Messages in flight.
-  // For a message with QoS 1 or 2 that is sent for the first time.
+  // Allocates the packet id for the first transmission of a QoS 1 or 2 message.
   uint16_t next_packet_id(uint64_t stream_seq, Releases releases);
   // Begins at another packet id, because the client may remember ids of messages that a restart has lost.
   void skip_packet_ids(int64_t now_ns);
@@ -104,12 +104,12 @@ class SendWindow {
     flights_.push_back(flight);
     qos2_flights_ += flight.qos == 2;
   }
-  // Null: there is none. Valid until the next add() or remove().
+  // Returns null for an unknown id. The result is valid until the next add() or remove().
   InflightMessage* find(uint16_t packet_id);
   const InflightMessage* find_queued(uint64_t stream_seq) const;
-  // PUBACK or PUBCOMP has come.
+  // Call it when PUBACK or PUBCOMP arrives.
   std::optional<InflightMessage> remove(uint16_t packet_id);
-  // PUBREC has come. `flight` is from find().
+  // Call it when PUBREC arrives. `flight` must come from find().
   void note_answer(InflightMessage& flight);
   bool has_flights() const { return !flights_.empty(); }
 
@@ -149,7 +149,7 @@ class SendWindow {
 
   std::vector<InflightMessage> flights_;  // the oldest first
   std::unique_ptr<Waiting> waiting_;      // null: nothing waits
-  std::list<DueMessage> copies_;          // of the flights that have one, in their order
+  std::list<DueMessage> copies_;          // copies for resending, in the order of `flights_`
   size_t copied_bytes_ = 0;
   uint32_t qos2_flights_ = 0;
   uint16_t qos2_size_ = UINT16_MAX;

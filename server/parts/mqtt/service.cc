@@ -95,7 +95,7 @@ void MqttAccount::after_queuing(MemoryQueues::Overflowing overflowing) {
 // A session is later charged to the offline sessions, and cannot be rejected at that point. Offline
 // queues enforce their own limit.
 std::string MqttAccount::refusal_of_session(const MemoryOwner& owner) {
-  constexpr uint64_t kBytesOfSession = uint64_t{16} << 10;  // with its first filters
+  constexpr uint64_t kBytesOfSession = uint64_t{16} << 10;  // including its first filters
   if (!owner.may_start(kBytesOfSession)) return owner.refuse(kBytesOfSession);
   if (absent_owner_->may_grow(kBytesOfSession) ||
       queues_.memory().bytes_of_absent() > absent_owner_->bytes() / 2)

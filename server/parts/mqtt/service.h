@@ -59,7 +59,7 @@ class MqttAccount : public std::enable_shared_from_this<MqttAccount> {
   // The memory owner of the queues of connected sessions. Without a limit, these sessions have no
   // individual owners.
   const std::shared_ptr<MemoryOwner>& connected_owner() const { return connected_owner_; }
-  // Why `memory_limit` refuses a new session of this owner; empty: it does not.
+  // Returns the reason why `memory_limit` rejects a new session of this owner, or an empty string.
   std::string refusal_of_session(const MemoryOwner& owner);
   Sessions& sessions() { return sessions_; }
   Retained& retained() { return retained_; }
@@ -68,7 +68,7 @@ class MqttAccount : public std::enable_shared_from_this<MqttAccount> {
   SessionMaintenance& upkeep() { return upkeep_; }
   // [that reactor]
   JsApiClient& api(Reactor& reactor);
-  // [that reactor] Another client, for a user that needs its own timer.
+  // [that reactor] Opens an additional API client, for a caller that needs its own timer.
   JsApiClient& open_api(Reactor& reactor, std::function<void()> closed);
   // [that reactor] Whether a stream of the account stores this message of a NATS client.
   bool is_in_stream(Reactor& reactor, const proto::Message& message);
@@ -103,17 +103,17 @@ class MqttAccount : public std::enable_shared_from_this<MqttAccount> {
 
 class Service final : public SessionReports {
  public:
-  // `port`: of the listener, as bound.
+  // `port` is the port that the MQTT listener has bound.
   Service(Broker& broker, int port);
 
   // [not on a running reactor] Loads the account's stored sessions. If it returns true, `done` is
   // called on the first reactor when the attempt ends. An account without stored sessions is loaded
   // only for its first client, so that its streams can still be restored.
   bool load_sessions(const Account& account, std::function<void()> done);
-  // Made when it is first asked for. Null: the account was removed.
+  // Creates the account's state on first use. Returns null if the account was removed.
   std::shared_ptr<MqttAccount> realm(const Account& account);
   std::vector<std::shared_ptr<MqttAccount>> realms() const;  // those that were made so far
-  // Accounts were added other than by a reload.
+  // Call it when accounts were added without a reload.
   void take_accounts();
   // Drops the in-memory sessions and retained messages of these accounts. Their streams are
   // unchanged.

@@ -146,7 +146,7 @@ Delivered SessionCopier::deliver(const router::SubRef& ref, const proto::Message
     share = seats_.taker(ref.sub, message.subject);
     if (share.hash.empty()) return Delivered::no;
   } else if (!collected_.empty()) {
-    // Several patterns may match it.
+    // The message arrives once for each matching pattern; copy it only once.
     const HeldMessage& last = collected_.back().held;
     if (last.slab.get() == slab.get() && last.message.subject.data() == message.subject.data() &&
         last.message.payload.data() == message.payload.data())

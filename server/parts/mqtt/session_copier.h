@@ -8,7 +8,7 @@
 // - Messages with QoS 1 and 2 that Delivery brings to a seat (shared_subscriptions.h): delayed wills, messages of streams and of other accounts, and those
 //   that the chosen member of a queue group could not take.
 //
-// It also hears of retained messages that NATS clients set by publishing to $MQTT.rmsgs.
+// It also receives the retained messages that NATS clients set by publishing to $MQTT.rmsgs.
 //
 // One for each account, on the first reactor, which owns it.
 #pragma once
@@ -45,7 +45,7 @@ class SessionCopier final : public InternalEndpoint {
   void change(const Session& session, const QueueFilters& before, const QueueFilters& now,
               const Origin* device);
 
-  // [the reactor] Closes it, and takes the interest of all sessions out of the account.
+  // [the reactor] Closes the copier, and removes the sessions' interest from the account.
   void withdraw();
 
   // [the reactor, not inside a delivery] Calls `then`, perhaps inside a delivery, when the copies of all messages that it
@@ -87,7 +87,7 @@ class SessionCopier final : public InternalEndpoint {
   // While the store is full, copies wait in memory for another attempt. Beyond 16 MiB, or without room, they get only one.
   uint64_t storing_bytes_ = 0;
   MemoryCharge copying_bytes_;  // these bytes, and those of `pending_`
-  bool loses_copies_ = false;   // the last one could not be stored
+  bool loses_copies_ = false;   // the latest copy could not be stored
   bool has_copied_ = false;
 };
 

@@ -1,4 +1,4 @@
-// The SessionReports of Service.
+// Implements the SessionReports interface of Service.
 #include "server/broker/interfaces/session_reports.h"
 
 #include <algorithm>

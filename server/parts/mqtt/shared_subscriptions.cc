@@ -32,7 +32,7 @@ std::optional<uint32_t> SharedSubscriptions::Choosing::choose(const router::Queu
   constexpr uint32_t kDraws = 8;
   if (parcel.by_import || parcel.origin.cid != publisher_) return drawn;
   const std::span known(shares_.data(), known_);
-  // Earlier releases have stored only the queue.
+  // Earlier releases stored only the queue name, without the filter's hash.
   if (std::ranges::any_of(known, [&](const Share& each) {
         return each.group == group.share || each.group == group.name;
       }))

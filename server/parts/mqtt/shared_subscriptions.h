@@ -51,7 +51,7 @@ class SharedSubscriptions {
   // Call this once, before any other function. In the account's trie, a seat appears as `owner`
   // with the seat's number in SubRef::sub.
   void begin(Account& account, const router::SubRef& owner);
-  // `hash`: of the client id. `device`: null if the client is away.
+  // `hash` is the hash of the client id. `device` is null if the client is offline.
   void add(const QueueFilter& wish, const std::string& hash, const Origin* device,
            std::shared_ptr<const PermissionSet> permissions);
   void remove(const QueueFilter& wish, const std::string& hash);

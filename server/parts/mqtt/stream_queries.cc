@@ -69,7 +69,7 @@ QueueState state_of(const js::ConsumerSetup& consumer, const js::DeliveryState& 
   return state;
 }
 
-// False: the stream does not live on this reactor.
+// Returns false if the stream is not on this reactor.
 bool look_here(Reactor& here, const Account& account, const std::vector<std::string>& names,
                const std::optional<PatternChange>& change, QueueStats& look) {
   js::Manager* const manager = manager_of(here.broker(), account);
@@ -253,7 +253,7 @@ struct Looking {
   const Account& account;
   std::vector<std::string> names;
   std::function<void(const QueueStats&)> then;
-  std::optional<PatternChange> change = {};  // it is applied in place of a look
+  std::optional<PatternChange> change = {};  // if set, it is applied instead of a query
   QueueStats look = {};
 };
 

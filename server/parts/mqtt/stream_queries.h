@@ -49,7 +49,7 @@ using HasQueuedId =
 void look_at_queued_ids(const Broker& broker, const Account& account,
                         std::function<void(const HasQueuedId&)> look,
                         std::function<void(const std::string& fault)> then);
-// Why the consumers of the queues could not be read from the disk yet; empty: they are known.
+// Returns the error that prevents loading the queues' consumers, or an empty string.
 std::string fault_of_queues(const Broker& broker, const Account& account);
 // [may wait for the disk] Whether $MQTT_sess has the record of a session.
 bool has_stored_sessions(const Broker& broker, const Account& account);
@@ -97,7 +97,7 @@ struct QueueState {
   std::string name;
   std::vector<std::string> patterns;  // sorted, without kQueueSubjects
   bool is_narrowed = false;           // see narrow_consumer()
-  uint64_t delivered_seq = 0;         // it has sent no later message
+  uint64_t delivered_seq = 0;         // the highest delivered sequence
   std::vector<Sent> unacknowledged;   // the oldest first
   // Settings of its consumer.
   uint64_t start_seq = 0;  // 0: it started with new messages
@@ -106,7 +106,7 @@ struct QueueState {
 };
 struct QueueStats {
   uint64_t last_seq = 0;           // of all queued messages
-  std::vector<QueueState> queues;  // those that exist
+  std::vector<QueueState> queues;  // only the queues that exist
   const QueueState* find(std::string_view name) const;
 };
 // [not inside a delivery] Calls `then` on `reactor`, unless the server stops. What it sees includes everything that
@@ -115,7 +115,7 @@ void look_at_consumers(Reactor& reactor, const Account& account, std::vector<std
                        std::function<void(const QueueStats&)> then);
 // Patterns without kQueueSubjects. One that was added twice has to be removed twice.
 struct PatternChange {
-  std::optional<std::vector<std::string>> removed;  // nothing: `added` replaces all
+  std::optional<std::vector<std::string>> removed;  // if unset, `added` replaces all patterns
   std::vector<std::string> added;
 };
 // A consumer that is stored with the filter for all messages takes only its changed patterns from now on, until the server

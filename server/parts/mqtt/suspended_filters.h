@@ -18,7 +18,7 @@ class SuspendedFilters {
   using Filters = std::map<std::string, Granted, std::less<>>;
 
   void add(const std::string& filter, const Granted& granted);
-  // False: the filter was not suspended.
+  // Returns false if the filter was not suspended.
   bool remove(std::string_view filter);
   bool contains(std::string_view filter) const {
     return filters_ != nullptr && filters_->contains(filter);

@@ -9,7 +9,7 @@
 namespace pipit::mqtt {
 namespace {
 
-// What a message takes in each queue that has it, with the deque's own tables.
+// The memory per message and queue, including the deque's overhead.
 constexpr size_t kPlaceBytes = sizeof(void*) + 1;
 // Drop several messages at a time, because each pass examines every queue.
 constexpr uint64_t kCutAtOnce = 32;  // parts of all

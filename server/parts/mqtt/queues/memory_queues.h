@@ -57,7 +57,7 @@ class MemoryQueues {
   // later calls `wake` once, with a lock held.
   std::vector<Queued> take(const std::string& name, uint64_t after_seq, size_t most, size_t bytes,
                            const Origin& reader, std::function<void()> wake);
-  // The client that has called take() is gone.
+  // Call it when the client that called take() has disconnected.
   void leave(const std::string& name);
   bool has_after(const std::string& name, uint64_t seq) const;
   void acknowledge(const std::string& name, uint64_t seq);
@@ -74,7 +74,7 @@ class MemoryQueues {
     std::optional<Origin>
         slowest;  // the reader of the queue that has grown most, which has to be closed
     Overflowing overflowing;
-    std::string why_closed, why_dropped;  // as MemoryOwner::refuse() says it
+    std::string why_closed, why_dropped;  // texts from MemoryOwner::refuse()
   };
   // Call this after add(). If an owner may not grow, the longest offline queues drop their oldest
   // messages. Queues of connected clients drop nothing.
@@ -93,7 +93,7 @@ class MemoryQueues {
   };
   struct Queue {
     std::deque<Stored*> messages;
-    size_t bytes = 0;    // of their slabs
+    size_t bytes = 0;    // total size of the messages' slabs
     size_t brought = 0;  // its weight() when its reader connected; 0 once it has been empty
     uint64_t taken_seq = 0;
     std::function<void()> wake;

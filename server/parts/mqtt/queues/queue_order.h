@@ -41,7 +41,7 @@ class QueueOrder {
   QueueOrder(Device& device, Queue queue) : device_(device), queue_(std::move(queue)) {}
 
   MessageOrder& messages() { return messages_; }
-  // For a message that is not from the queue. True: it has to wait for queued ones, and is kept.
+  // Returns true if this live or retained message must wait for queued ones; it is then copied.
   bool hold(const Sending& sending);
   // Sends messages that messages() has released. May be called inside a delivery.
   void send(const MessageOrder::Released& released);

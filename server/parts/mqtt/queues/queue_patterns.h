@@ -20,7 +20,7 @@ class QueuePatterns {
 
   // A pattern that is named twice has to be removed twice. Without patterns, the queue is forgotten.
   void set(const std::string& queue, const Patterns& patterns);
-  // False: the queue is not known, and nothing was changed.
+  // Returns false, and changes nothing, if the queue is unknown.
   bool change(const std::string& queue, const Patterns& removed, const Patterns& added);
   // Calls `visit` with a lock held, once for each matching pattern of each queue.
   void find(std::string_view subject,

@@ -34,7 +34,7 @@ class Queues {
  public:
   using Done = JsApiClient::Done;
 
-  // The owners of the queues in memory.
+  // The arguments are the memory owners of the in-memory queues.
   Queues(std::shared_ptr<MemoryOwner> connected, std::shared_ptr<MemoryOwner> absent)
       : memory_(patterns_, std::move(connected), std::move(absent)) {}
 
@@ -51,7 +51,7 @@ class Queues {
 
   // A name for a new queue of this client.
   static std::string new_name(std::string_view client_id);
-  // Whether new_name() has made it, and neither nats-server nor an earlier release.
+  // True if the name comes from new_name(), not from nats-server or an earlier release.
   static bool is_new_name(std::string_view consumer);
   static std::string_view hash_in(std::string_view name) { return name.substr(0, name.find('_')); }
 
@@ -63,7 +63,7 @@ class Queues {
   // update its patterns.
   void set(JsApiClient& api, const std::string& name, const QueueState* old, uint64_t start_seq,
            std::vector<std::string> patterns, bool narrows, Done done);
-  // The same for the patterns that have changed. False: this queue needs set(), and `done` is not called.
+  // Like set(), for changed patterns only. If it returns false, use set(); `done` is not called.
   bool change(JsApiClient& api, const QueueState& queue, std::vector<std::string> removed,
               std::vector<std::string> added, Done done);
   void drop(JsApiClient& api, const std::string& name, Done done);
@@ -71,7 +71,7 @@ class Queues {
   void set_in_memory(const std::string& name, const std::vector<std::string>& patterns);
   void drop_from_memory(const std::string& name);
 
-  // Its unacknowledged messages are sent again before all others, the oldest first.
+  // Redelivers the queue's unacknowledged messages before all others, oldest first.
   void rewind(JsApiClient& api, const QueueState& queue) const;
   // Sends a request of the session's js::Puller. Messages and statuses go to `inbox`.
   static void ask(JsApiClient& api, const std::string& name, const js::PullRequest& request,
@@ -82,7 +82,7 @@ class Queues {
                              std::function<void(bool is_drained)> then);
   // The bytes that a message counts against the max_bytes of a pull request.
   static size_t size_of(const proto::Message& sent);
-  // `done`: when the acknowledgement is on the disk; it may be null.
+  // `done` is called when the acknowledgement is on disk, and may be null.
   void acknowledge(JsApiClient& api, const std::string& name, uint64_t seq, Done done = nullptr);
 
  private:

@@ -323,7 +323,7 @@ void SessionQueue::release_unsent(uint64_t seq) {
       seq, session().packet_id_before_move(seq).value_or(SendWindow::packet_id_of(seq)), 2, true};
   device_.window().add(flight);
   open_->begin_write();
-  // Outside of the delivery, and perhaps after the device's end.
+  // The task runs outside the delivery, possibly after the device has closed.
   const auto owner = device_.mqtt_account().shared_from_this();
   device_.endpoint().reactor().mailbox().post([open = open_, flight, owner] {
     open->release(flight);

@@ -50,20 +50,20 @@ class SessionQueue {
   // fails is repeated each second. `changes`: all that has changed since the last save; null: that is not known.
   void save_session(std::function<void(const Result<void>& queue_result)> then,
                     const FilterChanges* changes = nullptr);
-  // The connection has ended. What the client has not acknowledged is sent again when it is back.
+  // Call it when the connection ends. Unacknowledged messages are resent after a reconnect.
   void leave();
 
   // ---- Messages. All of these may be called inside a delivery.
   // True if the delivery comes from the queue, and so has to be passed to deliver().
   bool is_inbox(const router::SubRef& ref) const { return ref.generation == generation_; }
   Delivered deliver(const proto::Message& message, const net::SlabRef& slab);
-  // The message needs no acknowledgement of the client, so the queue may forget it.
+  // Removes a message from the queue without waiting for the client's acknowledgement.
   void settle(uint64_t seq);
-  // A further copy of this message was sent for the first time.
+  // Records the first transmission of an extra copy of this message.
   void note_copy_sent(uint64_t seq);
-  // Null: no live message has to wait for the queue.
+  // Returns null if no live message has to wait for the queue.
   QueueOrder* order() const { return order_.get(); }
-  // A message that was seen live will come from the queue.
+  // Records that this live message will also arrive through the queue.
   void expect(Sender sender, const proto::Message& message);
 
   // ---- Subscriptions that move to the queue. No message is sent both live and from the queue.
@@ -74,9 +74,9 @@ class SessionQueue {
   void end_move();
 
   // ---- Acknowledgements of the client.
-  // PUBREL follows when the disk has the packet id.
+  // Sends PUBREL once the packet id is on disk.
   void on_pubrec(InflightMessage& flight);
-  // PUBACK, PUBCOMP, or a PUBREC that refuses the message. The flight has left the window.
+  // Handles PUBACK, PUBCOMP or a negative PUBREC, after the message has left the window.
   void on_finished(const InflightMessage& flight);
 
   // ---- The end of the turn.

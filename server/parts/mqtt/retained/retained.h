@@ -34,7 +34,7 @@ using RetainedRef = std::shared_ptr<const RetainedMessage>;
 
 class Retained {
  public:
-  // Which test of `memory_limit` a message has to pass.
+  // Selects the `memory_limit` check that a message must pass.
   enum class Memory : uint8_t {
     // A looser check, so that a restart with the same limit loads all acknowledged messages.
     usual,
@@ -61,11 +61,11 @@ class Retained {
   // Why set() would return no_memory now, as MemoryOwner::refuse() says it; empty: it would not.
   std::string refusal(std::string_view subject, const proto::Message& message,
                       const Limits& limits) const;
-  // False: there was none.
+  // Returns false if the subject had no retained message.
   bool remove(std::string_view subject);
   // Removes up to `most` messages that have expired by this Unix time, and returns their subjects.
   std::vector<std::string> remove_expired(int64_t now_ms, size_t most);
-  // Those that match `pattern`, by subject.
+  // Returns the messages that match `pattern`, sorted by subject.
   std::vector<RetainedRef> find(std::string_view pattern) const;
   // An incremental find(): appends matches to `found`, starting at the subject `from`, which is
   // initially empty. Each examined subject decrements `looks`. Returns true and clears `from` when

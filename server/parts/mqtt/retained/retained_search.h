@@ -27,7 +27,7 @@ struct RetainedSearch {
   struct Part {
     std::string filter;                   // as subscribed
     std::string pattern;                  // "a/#" has one part for "a", and one for "a.>"
-    std::vector<RetainedRef> found = {};  // and not sent yet
+    std::vector<RetainedRef> found = {};  // matches that are not sent yet
   };
 
   int64_t subscribed_ns = 0;  // Unix time

@@ -1,5 +1,5 @@
-// RetainedWrites: the topics whose retained message is on its way to the disk. Writes of one reactor arrive in their order.
-// Those of two reactors can pass each other and leave the older message on the disk, so the topic is written once more.
+// RetainedWrites: the topics with a pending write of their retained message. One reactor's writes stay in order.
+// Writes from two reactors can be reordered and leave the older value on disk, so that topic is written again.
 //
 // Any thread.
 #pragma once
@@ -39,7 +39,7 @@ class RetainedWrites {
 
  private:
   struct Writes {
-    uint16_t reactor = 0;  // of the first one
+    uint16_t reactor = 0;  // the reactor of the first write
     bool overlap = false;
     uint32_t open = 0;
   };

@@ -39,7 +39,7 @@ class AccountStorage {
   // The time of the last reload, and the account's limits.
   using Conditions = std::pair<int64_t, AccountJetStream>;
   Conditions conditions() const;
-  bool is_current() const;  // needs the mutex
+  bool is_current() const;  // the caller holds the mutex
   void allow_another_move();
   void begin();
   void finish(const LoadResult& result);
@@ -49,7 +49,7 @@ class AccountStorage {
   MqttAccount& realm_;
   // Used on the first reactor:
   MemoryState memory_;
-  std::string fault_;  // of the last attempt
+  std::string fault_;  // the error of the last attempt
   int seconds_since_attempt_ = 0;
   bool is_reported_ = false;
 

@@ -26,7 +26,7 @@ namespace {
 struct CatchingUp {
   JsApiClient& api;
   Records& records;
-  std::vector<UserStream> streams;  // that are still to be read
+  std::vector<UserStream> streams;  // not read yet
   CatchUp what;
   std::function<void(bool is_complete)> done;
   std::multiset<uint64_t> copied = {};  // existing copies: hashes of their ids, or else copy_key()
@@ -35,7 +35,7 @@ struct CatchingUp {
   size_t missed_bytes = 0, storing = 0;
   std::map<std::string, uint64_t> copied_seqs = {};  // by stream
   uint64_t copied_seq = 0;                           // of the stream that is being read
-  UserStream stream = {};                            // that is being read
+  UserStream stream = {};                            // the stream being read
   size_t turn = 0;                                   // rotates among the members of each group
 };
 using CatchingUpRef = std::shared_ptr<CatchingUp>;
@@ -66,7 +66,7 @@ std::string id_of_stream_copy(const js::AcceptedMessage& original, std::string_v
   return id;
 }
 
-// For a copy without such an id, as earlier releases have stored it.
+// Identifies a copy by its content, for copies that earlier releases stored without such an id.
 uint64_t copy_key(std::string_view subject, std::string_view payload, std::string_view group) {
   return content_hash(group, content_key(subject, payload));
 }

@@ -28,7 +28,7 @@ struct CatchUp {
   // A shared subscription with QoS 1 or 2.
   struct Member {
     std::string pattern;
-    std::string hash;      // of the client id
+    std::string hash;      // hash of the client id
     int64_t since_ns = 0;  // as in SessionSubscription
     std::shared_ptr<const PermissionSet> permissions;
   };

@@ -14,7 +14,7 @@
 namespace pipit::mqtt {
 
 struct CopyProgress {
-  // [a reactor] The present ends of the streams. Save the result only after their messages are copied.
+  // [a reactor] The streams' current positions. Save them only after their messages are copied.
   static CopyProgress now(Reactor& reactor, const Account& account);
   static CopyProgress read(std::string_view record);
   std::string record() const;

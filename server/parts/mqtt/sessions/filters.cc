@@ -11,7 +11,7 @@
 namespace pipit::mqtt {
 namespace {
 
-// The pattern of the subjects that both match. The two have to collide.
+// Returns the intersection of two patterns, which must overlap.
 std::string common_pattern(std::string_view a, std::string_view b) {
   for (std::string common;; common += '.') {
     if (a == ">" || b == ">") return common.append(a == ">" ? b : a);

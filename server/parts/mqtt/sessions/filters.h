@@ -10,7 +10,7 @@
 namespace pipit::mqtt {
 
 struct SharedFilter {
-  std::string_view group, filter;  // no group: it is not shared
+  std::string_view group, filter;  // `group` is empty unless the filter is shared
 };
 // Returns nullopt if "$share/" lacks a group or a filter.
 std::optional<SharedFilter> split_shared(std::string_view filter);

@@ -266,7 +266,7 @@ class Loader : public std::enable_shared_from_this<Loader> {
         });
   }
 
-  // On another thread. Nothing else uses the sessions meanwhile.
+  // Runs on a worker thread. Nothing else uses the sessions meanwhile.
   void note_copies(const HasQueuedId& has_id) {
     std::set<std::string> groups;
     for (const auto& [hash, session] : sessions_)
@@ -438,7 +438,7 @@ class Loader : public std::enable_shared_from_this<Loader> {
 
   void drop_leftovers(const std::vector<std::string>& queues) {
     for (const uint64_t seq : markers_) Records::drop_marker(api_, seq);
-    // A record that is missing or cannot be read may name them.
+    // A missing or unreadable session record may still refer to the remaining entries.
     if (!had_streams_ || has_unknown_) return;
     for (const uint64_t seq : unowned_) Records::drop_received(api_, seq, nullptr);
     for (const std::string& hash : changed_)
@@ -517,7 +517,7 @@ class Loader : public std::enable_shared_from_this<Loader> {
   std::map<std::string, std::string> releases_;            // by hash, as Records writes them
   std::set<std::string> changed_;                          // the hashes that changes name
   std::map<ReceivedPublish*, ReceivedRecord> unreleased_;  // of `sessions_`
-  // Sequences of what is to be deleted: in $MQTT_rmsgs, $MQTT_qos2in and $MQTT_sess.
+  // The sequences to delete from $MQTT_rmsgs, $MQTT_qos2in and $MQTT_sess.
   std::vector<uint64_t> markers_, unowned_, aliens_, their_received_;
   std::set<std::pair<std::string, uint16_t>> pubrels_;  // hash and packet id
   bool has_pubrels_ = false;                            // kPubrelStream exists

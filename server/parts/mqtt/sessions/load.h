@@ -27,7 +27,7 @@ struct LoadResult {
   std::string fault = {};         // with `refused` and `not_moved`
   bool has_all_retained = false;  // `memory_limit` has left none on disk
 };
-// What the account has in memory before a load.
+// The account's in-memory state before a load.
 struct MemoryState {
   bool is_in_use = false;  // clients were served from it, so the load has to move it to the store
   // Unix time at which the account lost JetStream after a load; 0: it did not. A stored session that is not in memory has
@@ -41,7 +41,7 @@ void load_realm(MqttAccount& realm, Reactor& reactor, const MemoryState& memory,
 
 // [a reactor] One of MQTT's streams that the account lacks, $MQTT_msgs before the others. Empty: none, or it has no JetStream.
 std::string_view missing_stream(const Broker& broker, const Account& account);
-// `name`: of one of these streams. `first_seq`: of its first message; 0: the usual one.
+// Creates one of MQTT's streams. `first_seq` is its first sequence, or 0 for the default.
 void create_stream(JsApiClient& api, std::string_view name, uint64_t first_seq,
                    JsApiClient::Done done);
 

@@ -23,7 +23,7 @@ struct RetainedRecord {
 // Returns nullopt for an unknown format.
 std::optional<RetainedRecord> read_retained_record(std::string_view headers, std::string_view body);
 
-// Gives the headers of a message in $MQTT_qos2in the form that Pipit writes. Others stay as they are.
+// Converts the headers of a record in $MQTT_qos2in to Pipit's format, if they need it.
 std::string own_received_headers(std::string_view headers);
 
 // The packet id of a message in $MQTT_out, for which the server has to send PUBREL. 0: it has an unknown form.

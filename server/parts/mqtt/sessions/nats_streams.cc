@@ -112,7 +112,7 @@ class Conversion : public std::enable_shared_from_this<Conversion> {
     then(&Conversion::write_divided);
   }
 
-  // In the order of the stream, so the latest record of a subject counts.
+  // Records arrive in stream order, so the latest one for each subject wins.
   void take_retained(const JsApiClient::Answer& message) {
     if (message.subject.starts_with(kMqttRetained)) {
       undivided_.erase(std::string(message.subject.substr(kMqttRetained.size())));

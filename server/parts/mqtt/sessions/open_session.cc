@@ -50,7 +50,7 @@ void OpenSession::save(std::function<void(const Saved&)> done) {
 void OpenSession::save(const FilterChanges& changes, std::function<void(const Saved&)> done) {
   constexpr size_t kFewFilters = 16;
   const Session& session = *session_;
-  // An earlier step may take a part of these changes with it.
+  // An earlier, unfinished save may write some of these changes.
   const bool was_saved = steps_.empty() && !session.is_unsaved &&
                          session.remakes == realm_.queues().remakes() &&
                          (session.record_hash != 0 || !realm_.queues().is_kept());
@@ -256,7 +256,7 @@ void OpenSession::finish_step() {
   give_back();
 }
 
-// The record goes first: a queue that no record names is deleted at the next start.
+// Delete the record first: after a crash, startup deletes any queue that no record refers to.
 void OpenSession::run_drop() {
   drop_waits_ = writes_ > 0;
   if (drop_waits_) return;

@@ -24,7 +24,7 @@ class MqttAccount;
 
 class OpenSession : public std::enable_shared_from_this<OpenSession> {
  public:
-  // `holder`: as Sessions knows it.
+  // `holder` is the identity that has claimed the session in Sessions.
   OpenSession(MqttAccount& realm, Reactor& reactor, const Origin& holder,
               std::shared_ptr<Session> session)
       : realm_(realm), reactor_(reactor), holder_(holder), session_(std::move(session)) {}
@@ -43,7 +43,7 @@ class OpenSession : public std::enable_shared_from_this<OpenSession> {
   void save(const FilterChanges& changes, std::function<void(const Saved&)> done);
   // Deletes all stored state. The session is then empty, and ends with its connection.
   void drop(std::function<void()> done);
-  // The holder has gone. The session is saved or dropped, as its expiry says, and then given back to Sessions.
+  // Call it when the holder closes. Saves or drops the session, by its expiry, and releases it.
   void end();
   bool has_ended() const { return has_ended_; }
 
@@ -93,12 +93,12 @@ class OpenSession : public std::enable_shared_from_this<OpenSession> {
   MqttAccount& realm_;
   Reactor& reactor_;
   const Origin holder_;
-  std::shared_ptr<Session> session_;  // null: it was given back
+  std::shared_ptr<Session> session_;  // null after its release to Sessions
   std::vector<Step> steps_;           // the first one is in progress
   std::unique_ptr<Saved> saved_;      // of that one
   uint32_t writes_ = 0;               // under way
   bool has_ended_ = false, saves_releases_ = false;
-  bool drop_waits_ = false;  // for the writes
+  bool drop_waits_ = false;  // a drop waits for pending writes
 };
 
 }  // namespace pipit::mqtt

@@ -77,7 +77,7 @@ void OpenSession::settle_releases(uint64_t seq) {
     if (release.is_saved && !release.is_settling && release.stream_seq <= seq) settle(release);
 }
 
-// The next holder does not wait for the answer: it asks again.
+// The next holder does not wait for this acknowledgement, but repeats it.
 void OpenSession::settle(Release& release) {
   release.is_settling = true;
   const Queues::Done settled = [self = shared_from_this(),

@@ -81,7 +81,7 @@ struct Release {
   bool is_saved = false;      // on the disk, so PUBREL may be sent
   bool is_settling = false;   // the queue was asked to forget the message,
   bool is_settled = false;    // and has this on the disk
-  bool is_completed = false;  // PUBCOMP has come
+  bool is_completed = false;  // PUBCOMP was received
 };
 
 // A message for a client that is not sent yet, or has to be sent again.
@@ -89,7 +89,7 @@ struct DueMessage {
   HeldMessage held;
   std::vector<uint32_t> subscription_ids;
   uint64_t stream_seq = 0;  // as in InflightMessage
-  uint16_t packet_id = 0;   // under which it was sent before; 0: none
+  uint16_t packet_id = 0;   // the id of an earlier transmission, or 0
   uint8_t qos = 0;
   bool retain = false, duplicate = false;
   bool is_state = false;  // from Retained, which shares its bytes among all who wait for it
@@ -101,7 +101,7 @@ struct DueMessage {
 
   // Such a copy shares the bytes of its message, and the queue makes it again for the next connection.
   bool is_unsent_copy() const { return copy_of_seq != 0 && packet_id == 0; }
-  // The memory that it counts for.
+  // The memory charged for this message.
   size_t weight() const {
     return sizeof(DueMessage) + (is_state || is_unsent_copy() ? 0 : held.message.payload.size());
   }
@@ -124,7 +124,7 @@ struct ReceivedPublish {
   bool is_storing = false;    // its copies are being written
   bool is_finished = false;   // all copies are written, and only PUBREL is missing
   bool is_refused = false;    // permissions have prevented its routing
-  bool is_queued = false;     // the queues have got its copy for subscriptions that are not shared
+  bool is_queued = false;     // the copy for non-shared subscriptions is queued
   bool is_in_outbox = false;
   std::vector<Share> shares = {};
   std::string mapped = {};   // its subject then, if a mapping has changed it
@@ -133,7 +133,7 @@ struct ReceivedPublish {
   MemoryCharge charge = {};
 
   size_t weight() const;
-  // Counts its memory for `owner` from now on.
+  // Charges the message's memory to `owner`.
   void count_for(std::shared_ptr<MemoryOwner> owner);
 };
 using ReceivedPublishes = std::map<uint16_t, ReceivedPublish>;  // by packet id
@@ -182,7 +182,7 @@ struct Session {
   std::string client_id;
   SessionSubscriptions subscriptions;
   QueueFilters collected;                  // the filters registered with the SessionCopier
-  std::unique_ptr<Unfinished> unfinished;  // null: all of it is empty
+  std::unique_ptr<Unfinished> unfinished;  // null while all its fields are empty
   std::string consumer;                    // the name of its queue; empty: it has none
   uint64_t record_hash = 0;                // of the record on the disk; 0: there is none
   [[no_unique_address]] SessionAccess access;
@@ -210,7 +210,7 @@ struct Session {
 // Estimates the memory of a session, excluding its consumer, its queued messages and its received
 // QoS 2 messages.
 int64_t weight_of(const Session& session);
-// The part of it that one subscription causes.
+// The part of that estimate that belongs to one subscription.
 int64_t weight_of(const SessionSubscription& sub);
 
 }  // namespace pipit::mqtt

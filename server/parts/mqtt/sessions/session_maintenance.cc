@@ -151,7 +151,7 @@ void SessionMaintenance::tend_sessions() {
   std::vector<std::shared_ptr<Session>>& all = due.to_drop;
   all.insert(all.end(), due.to_save.begin(), due.to_save.end());
   if (all.empty()) return;
-  // A will leaves the record only after the streams have got it, so that no kill loses it.
+  // Remove a will from the record only after the streams have it, so that a crash cannot lose it.
   api_->after_publishes([this, taken = std::move(all)] {
     for (const auto& session : taken) {
       const auto open =
@@ -212,7 +212,7 @@ void SessionMaintenance::continue_stop() {
 void SessionMaintenance::look_at_queues([[maybe_unused]] bool full) {
   look_ns_ = reactor_->now_ns() + kQueuesEveryNs;
 #if PIPIT_JETSTREAM
-  // Before the load is over, a queue may count the messages of others.
+  // Until loading ends, a queue's count may include other sessions' messages.
   if (!realm_.is_loaded()) return;
   js::Manager* const manager = broker_.jetstream->find(account_.name);
   const js::SetupRef stream = manager ? manager->catalogue().find(kQueueStream) : nullptr;

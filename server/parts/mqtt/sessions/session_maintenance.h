@@ -29,7 +29,7 @@ class SessionMaintenance {
   SessionMaintenance(Broker& broker, const Account& account, MqttAccount& realm)
       : broker_(broker), account_(account), realm_(realm) {}
 
-  // [the first reactor] Once.
+  // [the first reactor] Starts the periodic work. Call it once.
   void begin(Reactor& reactor);
   // [the first reactor] The account was removed: closes its endpoints, and ends their interest.
   void end();
@@ -53,7 +53,7 @@ class SessionMaintenance {
   };
   struct Shortening {
     std::string queue;
-    uint64_t count = 0;  // of the messages to drop
+    uint64_t count = 0;  // the number of messages to drop
     Sessions::Client client;
   };
 
@@ -65,7 +65,7 @@ class SessionMaintenance {
   void note_progress();
   void save_progress();
   void continue_stop();
-  // `full`: there was no room for a message.
+  // `full` is true if the store has rejected a write for lack of space.
   void look_at_queues(bool full);
   void shorten_all(const std::vector<LongQueue>& queues, bool full, int64_t began_ns);
   void shorten_next();
@@ -82,7 +82,7 @@ class SessionMaintenance {
   MqttAccount& realm_;
   SharedSubscriptions seats_;
   Reactor* reactor_ = nullptr;
-  JsApiClient* api_ = nullptr;          // null: the reactor closes
+  JsApiClient* api_ = nullptr;          // null once the reactor is closing
   std::mutex mutex_;                    // guards the next two members
   SessionCopier* collector_ = nullptr;  // null: the reactor closes, or has not begun
   std::vector<std::pair<std::string, std::string>>
@@ -93,7 +93,7 @@ class SessionMaintenance {
   bool looks_ = false;                                    // a queue check is running
   std::map<std::string, std::string, std::less<>> told_;  // the latest value of each topic
   std::set<std::string> shortened_;                       // queues that the log has named
-  // The last one is being shortened.
+  // The queues to shorten; the last entry is in progress.
   std::vector<Shortening> to_shorten_;
   int progress_writes_ = 0;                 // remaining writes, one per second
   bool has_long_queues_ = false;            // at the latest check

@@ -31,11 +31,11 @@ class Sessions {
 
   // Callbacks that notify a device on its own reactor.
   struct Notify {
-    // Another connection wants its session: it closes, and release() follows.
+    // Another connection claims the session. The holder must close, and then call release().
     std::function<void(const Origin& holder)> yield;
     // The awaited session is available; the device then calls collect().
     std::function<void(const Origin& waiting)> hand_over;
-    // A newer connection waits in its place.
+    // A newer connection has replaced this waiting one.
     std::function<void(const Origin& waiting)> turn_away;
   };
   // `absent` is the owner of all sessions that no device holds.
@@ -43,12 +43,12 @@ class Sessions {
       : notify_(std::move(notify)), absent_owner_(std::move(absent)) {}
 
   struct Claimed {
-    std::shared_ptr<Session> session;  // null: there was none
+    std::shared_ptr<Session> session;  // null if no session existed
     bool waits = false;                // hand_over() or turn_away() follows
     bool is_over = false;              // it has expired, so the claimant must drop it
   };
   Claimed claim(const std::string& client_id, const Origin& device, int64_t now_ns);
-  // After hand_over(). Null: there is no session, and the device begins a new one.
+  // Call it after hand_over(). If it returns null, the device starts a new session.
   std::shared_ptr<Session> collect(const std::string& client_id, const Origin& device);
   // The device no longer holds or awaits the session. Pass `session` to keep it, or null to end it.
   void release(const std::string& client_id, const Origin& device, std::shared_ptr<Session> session,
@@ -58,7 +58,7 @@ class Sessions {
   // These set or increase the memory that is counted for a held session; see weight_of().
   void set_weight(const std::string& client_id, int64_t bytes);
   void add_weight(const std::string& client_id, int64_t bytes);
-  // The held session counts for `owner` until it is released.
+  // Charges the held session to `owner` until it is released.
   void set_owner(Session& session, const std::shared_ptr<MemoryOwner>& owner);
   struct Due {
     // Sessions that have expired, followed by `surplus` ones: those absent longest, if there are more than `most`.
@@ -90,7 +90,7 @@ class Sessions {
   // The session needs no save, or one has ended that began when Queues::remakes() was `remakes`.
   void confirm(const std::string& client_id, uint8_t remakes);
   bool has_outdated() const;
-  // Those that hold an outdated session.
+  // Returns the devices that hold an outdated session.
   std::vector<Origin> outdated_devices() const;
 
   struct Counts {
@@ -127,7 +127,7 @@ class Sessions {
   std::unordered_map<std::string, Entry> entries_;
   size_t absent_ = 0, with_server_ = 0;
   int64_t next_due_ns_ = 0;  // take_due() finds nothing before this time
-  int64_t max_ns_ = 0;       // of its latest call
+  int64_t max_ns_ = 0;       // from the latest take_due()
   uint8_t remakes_ = 0;
 };
 

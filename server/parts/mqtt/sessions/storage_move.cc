@@ -264,7 +264,7 @@ class MoveToStore : public std::enable_shared_from_this<MoveToStore> {
   const FindStored find_stored_;
   const std::function<void(const Result<SessionList>&)> done_;
   SessionList sessions_;
-  std::vector<RetainedRef> retained_;                    // that are not written yet
+  std::vector<RetainedRef> retained_;                    // not written yet
   std::map<uint64_t, const proto::Message*> unwritten_;  // by their sequence in memory
   std::map<uint64_t, uint64_t> new_seqs_;                // by the sequence in memory
   std::vector<std::string> created_;                     // consumers

@@ -26,7 +26,7 @@ struct WillMessage {
   std::optional<uint32_t> expiry_s;  // counts from when it is published
   // While it waits: when it is due, as Unix time for the record, and by the clock of the reactors.
   int64_t due_unix_ns = 0, due_ns = 0;
-  // Its author, for is_allowed().
+  // The client that set the will, for is_allowed().
   std::string user;                         // a configured user, or empty
   std::shared_ptr<const LoginProof> proof;  // not stored; may be null
   std::string identity;                     // not stored; after a restart `user` stands for it
