@@ -14,7 +14,7 @@ namespace {
 constexpr size_t kDiskBlock = 4096;
 using BlockOffsets = std::set<uint64_t>;
 
-// Adds `offset` to `bad` if the block there answers EIO.
+// Adds `offset` to `bad` if reading that block fails with EIO.
 Result<void> try_block(File& file, uint64_t offset, BlockOffsets& bad) {
   std::vector<std::byte> block(kDiskBlock);
   const auto read = read_all(file, block, offset);

@@ -22,9 +22,9 @@ class BloomFilter {
     const size_t most;
     std::atomic<size_t> bytes{0};
     uint32_t bits_per_key =
-        kMostBitsPerKey;  // of new filters, at least 1; for the thread that makes them
+        kMostBitsPerKey;  // for new filters, at least 1; only their builder uses it
   };
-  // Null: the budget has no room for the filter. Errors are those of the index.
+  // Holds null if the filter exceeds the budget, or an error from reading the index.
   using Made = Result<std::shared_ptr<const BloomFilter>>;
   static Made of_ids(Index& index, Budget& budget);
   static Made of_subjects(Index& index, Budget& budget);

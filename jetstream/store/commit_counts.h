@@ -8,7 +8,7 @@
 namespace pipit::js::store {
 
 struct CommitCounts {
-  std::atomic<uint64_t> commits{0};  // batches of messages that were written together
+  std::atomic<uint64_t> commits{0};  // written batches
   std::atomic<uint64_t> bytes{0};    // total size of these batches
   std::atomic<uint64_t> syncs{0};
   std::atomic<int64_t> sync_ns{0};  // the time of all syncs

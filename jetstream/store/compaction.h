@@ -71,8 +71,8 @@ class Compaction {
   const int64_t step_ns_;
   std::atomic<Stage> stage_{Stage::idle};
   bool is_loaded_ = false;
-  uint64_t step_ = 0;       // the last one that was selected
-  int64_t step_at_ns_ = 0;  // its time
+  uint64_t step_ = 0;       // the last selected step
+  int64_t step_at_ns_ = 0;  // the wall-clock time of that step
   std::bitset<kSteps> selected_;
   std::set<uint64_t> unfinished_;  // selected segments that the checkpoint still lists
   std::set<uint64_t> due_;         // those of them that this step still has to rewrite

@@ -19,7 +19,7 @@ constexpr size_t kUnwrittenBytesMost = 1U << 20;
 
 }  // namespace
 
-// Views that are valid until the next read.
+// An entry of the file. Its views are valid until the next read.
 struct DefinitionCopies::Entry {
   uint64_t key = 0, offset = 0;
   Record record;
@@ -138,7 +138,7 @@ void DefinitionCopies::write_released() {
   if (entries.empty()) return;
   const auto write = [&]() -> Result<void> {
     if (!is_cut_) {
-      // Opened again, because the disk may have been read-only.
+      // Reopens the file, because the disk may have been read-only before.
       auto opened = vfs_.open(kName, Vfs::Mode::create);
       if (!opened) return opened.take_error();
       file_ = std::move(opened).value();
@@ -221,7 +221,7 @@ void DefinitionCopies::tidy() {
       (places_.end > kOutdatedBytesLeast && 2 * places_.dropped > places_.entries)) {
     if (!compact()) (void)vfs_.remove(kFreshName);
     needs_sync_ = true;
-    compacted_bytes_ = places_.end;  // after a failure, the next attempt waits as long
+    compacted_bytes_ = places_.end;  // also delays the retry after a failure
     places_.dropped = 0;
   }
   write_released();

@@ -48,7 +48,7 @@ class DefinitionCopies {
   void add(std::string_view entries, bool is_synced = false);
   // The originals of all added entries are synced: writes these entries. It does not wait for tidy().
   void release();
-  // The copied message of each subject.
+  // Returns the copied message of each subject.
   std::vector<StoredMessage> messages(StreamId stream);
   // [one thread at a time] Syncs the file, and writes it again if most of it is outdated.
   void tidy();
@@ -56,7 +56,7 @@ class DefinitionCopies {
  private:
   struct Entry;
   class Reader;
-  // Where the entries begin that may still be needed.
+  // The file offsets of the entries that may still be needed.
   struct Places {
     std::map<StreamId, std::vector<uint64_t>> messages;
     std::vector<uint64_t> streams;  // records of streams in the segment with `key`

@@ -7,7 +7,7 @@ namespace pipit::js::store {
 namespace {
 
 constexpr const char *kReserveName = "reserve", *kRoomName = "room", *kSpareName = "spare";
-// XFS wants 192 KiB free for each new file, whatever is in it, and a checkpoint is a new file.
+// XFS needs 192 KiB free to create any file, and each checkpoint is a new file.
 constexpr uint64_t kNewFileBytes = 192u << 10;
 constexpr uint64_t kSmallestStep = 16u << 10;
 constexpr uint64_t kTightSegments = 4;  // the disk is tight if fewer segments fit
@@ -15,7 +15,7 @@ constexpr uint64_t kRoomSegments = 64;  // `room` is created if fewer segments f
 constexpr uint64_t kRoomLeast = 256u << 10;
 constexpr uint64_t kRoomShare = 32;  // `room` is at least this fraction of the store
 
-// XFS frees the space of a removed file later than that of one that is made shorter.
+// XFS frees space sooner after a truncation than after an unlink.
 bool free_file(Vfs& vfs, const std::string& name) {
   if (auto file = vfs.open(name, Vfs::Mode::existing)) (void)file.value()->truncate(0);
   return vfs.remove(name).ok();
@@ -223,10 +223,10 @@ void DiskReserve::recycle(std::vector<std::string> names) {
   cut(wanted);
   if (is_reserve_short_ && !room.empty()) cut(most - std::min(most, reserve_bytes()));
   if (!room.empty() && vfs_.rename(room, kRoomName)) is_room_wiped_ = false;
-  // Small files together make a large one. Some file systems only give their space back with the next sync.
+  // `room` grows into the freed space, which some file systems only return with the next sync.
   if (most < wanted || is_reserve_short_) (void)vfs_.sync_names();
   restore();
-  // Messages need a segment, too.
+  // Leaves space for the next segment of messages.
   const uint64_t free = most < wanted ? vfs_.free_bytes().value_or(0) : 0;
   if (free <= kNewFileBytes) return;
   room_owed_ = std::max(room_owed_, std::min(wanted, most + free - kNewFileBytes));

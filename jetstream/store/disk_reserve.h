@@ -51,14 +51,14 @@ class DiskReserve {
   bool is_tight() const { return free_if_tight().has_value(); }
   std::optional<uint64_t> free_if_tight() const;  // in bytes
   uint64_t room_bytes() const;                    // the present size of `room`
-  // Sets the size that recycle() gives `room`, by the bytes of the largest segment, of all, and of the largest merged one.
+  // Sets the target size of `room` from the largest segment, the total and the largest merged one.
   void plan_room(uint64_t largest, uint64_t total, uint64_t merged);
   // Makes `reserve` and `room` as large as the free space allows.
   void replenish(bool at_start);
   // [start] Shortens `room` in a store that was written with larger segments.
   void shorten();
 
-  // The size of a copy that may take the space of `reserve`, where there is no `room`.
+  // The largest copy that may borrow the space of `reserve` if `room` is too small.
   uint64_t spared_bytes() const;
 
   // [turn] Frees the space of `reserve`, or else that of `room`. False: there is none. Call restore() afterwards.
@@ -70,7 +70,7 @@ class DiskReserve {
   Result<std::shared_ptr<File>> open_copy(const std::string& name, uint64_t size);
   // [turn] Cuts that file to `size`, and keeps the rest of its space for the next copy.
   Result<void> finish_copy(File& file, uint64_t size);
-  // [turn] Takes files that nothing needs any more. One is kept as `spare`, or as `room` if that is too small.
+  // [turn] Deletes released files, but may keep one as `spare`, or to replace a smaller `room`.
   void recycle(std::vector<std::string> names);
   void drop_spare();  // [turn]
   // [turn] False if `room` may still have the records of a released segment.
@@ -91,7 +91,7 @@ class DiskReserve {
   std::atomic<uint64_t> stored_{0};  // bytes of all segments
   std::atomic<uint64_t> reserve_wanted_{0};
   std::atomic<bool> is_reserve_short_{false};
-  std::mutex lending_;      // of `is_lent_`, and held while replenish() enlarges `reserve`
+  std::mutex lending_;      // guards `is_lent_`; also held while replenish() enlarges `reserve`
   bool is_lent_ = false;    // from use() until restore()
   uint64_t room_owed_ = 0;  // the size to which `room` must regrow after use; 0: none
   bool is_room_wiped_ = false;

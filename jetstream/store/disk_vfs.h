@@ -13,7 +13,7 @@ namespace pipit::js::store {
 // Creates the missing directories of a path. If root calls it, each new directory gets the owner of its parent.
 Result<void> make_directories(const std::string& path);
 
-// From the system's source of entropy.
+// Returns a random number from the system's entropy source.
 uint64_t system_random();
 
 class DiskVfs : public Vfs {
@@ -22,7 +22,7 @@ class DiskVfs : public Vfs {
   // system is shared and has locks, on another, is refused with EWOULDBLOCK, and so is a second DiskVfs. Files that
   // root creates in the directory get the owner of the directory.
   static Result<std::unique_ptr<DiskVfs>> open_directory(const std::string& path);
-  // Takes no lock and makes nothing, so another process may be using the directory. Only for reading.
+  // Opens the directory for reading, without a lock, so another process may be using it.
   static Result<std::unique_ptr<DiskVfs>> open_unlocked(const std::string& path);
 
   // Warnings for the operator about features that the file system lacks.

@@ -50,8 +50,8 @@ class ExternalSort {
 
   ScratchFile& scratch_;
   const size_t run_bytes_;
-  LargeVector<char> bytes_;  // of `items_`
-  LargeVector<Item> items_;  // those that are in no run yet
+  LargeVector<char> bytes_;  // the contents of `items_`
+  LargeVector<Item> items_;  // not yet written to a run
   std::vector<Run> runs_;
 };
 

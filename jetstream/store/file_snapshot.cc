@@ -12,7 +12,7 @@
 namespace pipit::js::store {
 namespace {
 
-constexpr uint32_t kStepsAtOnce = 1024;     // rows and entries, looked at under the lock
+constexpr uint32_t kStepsAtOnce = 1024;     // rows and entries to examine before yielding the lock
 constexpr uint32_t kSealedLookAlong = 128;  // messages to scan before a search by subject
 constexpr uint32_t kFewRows = 1024;         // of a part
 
@@ -214,7 +214,7 @@ class FileSnapshot::Survey {
             rows_there_ / 2)
       return count_->of_row(row_number_, row_);
     for (uint64_t messages = 0;; ++messages) {
-      if (messages == snapshot_.subject_most_) return messages;  // those before were replaced
+      if (messages == snapshot_.subject_most_) return messages;  // older ones were replaced
       auto entry = next_entry();
       if (!entry) return entry.take_error();
       if (!entry.value()) return messages;
@@ -238,7 +238,7 @@ class FileSnapshot::Survey {
   }
 
  private:
-  // Every entry of the index is a message within the range.
+  // True if every entry of the index is a live message within the range.
   bool is_whole() const {
     return here_.first == part_->first_seq && here_.last == part_->last_seq &&
            part_->gone.empty() && index_->size() <= part_->count;
@@ -299,7 +299,7 @@ class FileSnapshot::Survey {
   uint32_t row_number_ = 0;
   std::vector<uint32_t> rows_;           // rows that may match
   std::vector<std::string_view> names_;  // of rows_, if the filter names subjects
-  bool has_rows_ = false;                // they were looked up
+  bool has_rows_ = false;                // `rows_` is filled
   uint32_t rows_there_ = 0;              // the number of rows that may match
   uint32_t row_at_ = 0, entry_at_ = kNone, steps_ = 0;
   SubjectRow row_;
@@ -326,12 +326,12 @@ Lookup<StoredMessage> FileSnapshot::read(uint64_t seq) {
   auto message = file ? store_.files_.read(*file.value(), part.segment->format, found.front())
                       : Result<StoredMessage>(file.take_error());
   if (message) return std::move(message).value();
-  // The store must not be asked then: it may have deleted the message since, and would call it absent.
+  // No fallback to the store: it would report a message that was deleted since as absent.
   if (message.error().sys_errno != 0) {
     store_.note_unreadable(message.error());
     return message.take_error();
   }
-  // Erased since, or damaged: the store knows which, and notes what is lost.
+  // The message is erased or damaged. The store tells these apart, and records any loss.
   return store_.read(id_, seq);
 }
 

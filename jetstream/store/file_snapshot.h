@@ -53,7 +53,7 @@ class FileSnapshot final : public Snapshot {
  private:
   struct Held {
     Part part;
-    std::shared_ptr<const bool> hold;  // of its segment
+    std::shared_ptr<const bool> hold;  // prevents the release of the part's segment
   };
   class Survey;
   using SubjectCounts = std::map<std::string, uint64_t>;

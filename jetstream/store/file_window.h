@@ -19,15 +19,15 @@ class FileWindow {
  public:
   static constexpr size_t kBytes = size_t{64} << 10;
 
-  // The first `size` bytes of the file, `ahead` bytes with each read. size() becomes less if a read finds the end earlier.
+  // Covers the first `size` bytes, and reads `ahead` at a time. size() shrinks if the file is shorter.
   FileWindow(std::shared_ptr<File> file, uint64_t size, size_t ahead = kBytes)
       : file_(std::move(file)), size_(size), ahead_(ahead) {}
   // The same for a file that outlives this.
   FileWindow(File& file, uint64_t size, size_t ahead, Patience patience)
       : file_(std::shared_ptr<File>(), &file), size_(size), ahead_(ahead), patience_(patience) {}
-  // Bytes that are in memory already. They outlive this.
+  // Covers bytes in memory, which must outlive this.
   explicit FileWindow(Bytes bytes) : size_(bytes.size()), loaded_(bytes) {}
-  // At most `most` bytes of the file, with an exact size(). Passes on the error of opening it.
+  // Covers up to `most` bytes of the file, with an exact size(). Returns any error in `file`.
   static Result<FileWindow> open(Result<std::shared_ptr<File>> file, uint64_t most);
 
   uint64_t size() const { return size_; }

@@ -30,7 +30,7 @@ class FolderAudit {
 
   // `state` is the checkpoint, and `names` are the files. A listed segment that is found in `spare` or `room` gets its name back.
   Result<void> begin(const State& state, std::set<std::string>& names);
-  // Takes each intact record of the active segment.
+  // Call it for each intact record of the active segment.
   void note(const Record& record);
   // Deletes the leftovers, and makes `state` skip the sequences and ids that missing or unknown segments may have used.
   // Returns the files that are set aside, including those of earlier starts.

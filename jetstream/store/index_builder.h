@@ -29,7 +29,7 @@ class IndexBuilder final : private IndexSink {
   // Call it once. It calls `source` up to three times, and reads `segment.end` only afterwards. It syncs nothing.
   Result<void> build(const IndexSource& source);
 
-  // The rest is for after a successful build().
+  // The following methods need a successful build().
   bool is_in_file() const { return sorted_ != nullptr; }
   const LiveParts& in_memory() const { return parts_; }  // empty if it is in its file
   uint64_t index_bytes() const { return bytes_; }        // as Segment::index_bytes
@@ -44,7 +44,7 @@ class IndexBuilder final : private IndexSink {
   LiveIndex& live_part(StreamId stream);
   Result<void> count(size_t bytes);
 
-  // IndexSink, for an index in memory
+  // These implement IndexSink for an in-memory index.
   Result<void> add(const Record& record, uint64_t offset, uint64_t counted_bytes) override;
   Result<void> add_id(uint32_t stream, const IdRow& row) override;
 

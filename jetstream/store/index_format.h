@@ -1,4 +1,4 @@
-// What the readers and the writers of an index file have to agree on. docs/STORE_FORMAT.md describes the format.
+// Definitions that index readers and writers share. docs/STORE_FORMAT.md describes the format.
 #pragma once
 #include <array>
 #include <cstddef>
@@ -79,7 +79,7 @@ struct TableLayout {
   std::array<uint8_t, 8> bits;
   uint64_t item_bytes;
 
-  // The smallest layout for columns between these, compared as signed numbers.
+  // Returns the smallest layout for values in this range, compared as signed numbers.
   static TableLayout between(const Columns& least, const Columns& most);
   bool is_valid() const;
   void pack(const Columns& columns, char* zeros) const;
@@ -90,7 +90,7 @@ struct TableLayout {
   }
 };
 
-// From version 4 on, it follows the header.
+// Follows the header, from index version 4 on.
 struct IndexLayout {
   std::array<TableLayout, kTexts> tables;
   uint64_t fences_at;
@@ -108,7 +108,7 @@ inline uint64_t rows_in_blocks(uint64_t rows_at, uint64_t row_bytes, uint64_t bl
   return blocks == 0 ? 0 : (blocks * kIndexPayload - rows_at % kIndexPayload) / row_bytes;
 }
 
-// The order of the ids. The newest row of an id is its last.
+// Sorts id rows so that the newest row of each id comes last.
 inline bool by_id(const IdRow& a, const IdRow& b) {
   if (a.id.high != b.id.high) return a.id.high < b.id.high;
   if (a.id.low != b.id.low) return a.id.low < b.id.low;

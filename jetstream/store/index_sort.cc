@@ -18,7 +18,7 @@
 namespace pipit::js::store {
 namespace {
 
-// A key of numbers, with the highest byte first, and texts.
+// A sort key of big-endian numbers and strings.
 class SortKey {
  public:
   SortKey& begin(uint32_t stream) {
@@ -114,7 +114,7 @@ class IndexSort final : public IndexSink {
                        raw_bytes(message.entry));
   }
 
-  // Takes the next item of `messages_`.
+  // Processes the next item of `messages_`.
   Result<void> link(std::string_view key, std::string_view value) {
     const uint32_t stream = SortKey::stream_in(key);
     auto message = get<Message>(value.data());

@@ -14,7 +14,7 @@
 
 namespace pipit::js::store {
 
-// Takes the contents of an index, as LiveIndex does, for all streams of a segment.
+// Receives the index contents of all streams in a segment, with LiveIndex's interface.
 class IndexSink {
  public:
   virtual Result<void> add(const Record& record, uint64_t offset, uint64_t counted_bytes) = 0;

@@ -18,7 +18,7 @@ namespace {
 
 using ByteSink = std::function<void(std::string_view)>;
 
-// Cuts the contents of an index file into blocks, and passes these on, a few at a time.
+// Splits the contents of an index file into blocks, and outputs a few at a time.
 class BlockWriter {
  public:
   BlockWriter(uint64_t key, uint32_t content, ByteSink out)
@@ -37,7 +37,7 @@ class BlockWriter {
   void go_to(uint64_t at) {
     if (at > at_) add(std::string(to_size(at - at_), '\0'));
   }
-  // Without this call, as after a failure, the incomplete block is not passed on.
+  // Outputs the last, incomplete block. Callers skip this after a failure.
   void finish() {
     if (blocks_.size() > start_ || number_ == 0) end_block();
     out_(blocks_);

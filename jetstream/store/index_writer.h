@@ -14,7 +14,7 @@
 
 namespace pipit::js::store {
 
-// Takes the items of a part's tables in the order of the file: raw structs as columns_of() wants them, and whole subjects.
+// Receives a part's table items in file order: raw structs for columns_of(), and whole subjects.
 using TableSink = std::function<void(uint32_t stream, IndexTable table, std::string_view item)>;
 // Passes the tables of all parts to the sink. It is called twice, because the layout and the checksum of each block depend on
 // the whole contents.
@@ -35,10 +35,10 @@ Result<void> write_index_file(File& file, uint64_t key, uint64_t data_end,
 
 using IndexedParts = std::map<uint32_t, const LiveIndex*>;  // by stream
 
-// The same for indexes that are in memory. It needs 12 bytes of memory for each subject and 4 for each id.
+// Writes in-memory indexes to `file`. Needs 12 bytes of memory per subject and 4 per id.
 Result<void> write_index_file(File& file, uint64_t key, uint64_t data_end,
                               const IndexedParts& parts);
-// The same bytes in memory.
+// Returns the bytes that write_index_file() would write.
 std::string encode_index(uint64_t key, uint64_t data_end, const IndexedParts& parts);
 
 // The blocks of an index file whose joined contents are `plain`. The checksum in the header is filled in.

@@ -31,7 +31,7 @@ class LogWriter {
   Result<std::shared_ptr<File>> create_file(const Segment& segment, bool may_reuse = true);
   // The id of the latest segment that was created in `spare`; 0: none.
   uint64_t last_reused_id() const { return last_reused_id_; }
-  // For the first segment of a store, which begins without a batch.
+  // Sets the file of a store's first segment, which begins without a batch.
   void use(std::shared_ptr<File> file) { file_ = std::move(file); }
 
   struct Write {
@@ -47,7 +47,7 @@ class LogWriter {
   bool has_unsynced() const { return has_unsynced_; }
   bool is_sync_due() const { return has_unsynced_ && clock_.monotonic_ns() >= sync_at_ns_; }
   Result<void> sync();
-  // After a failure that poisons the segment: it is never synced again.
+  // Call it after a failure that poisons the segment, which must never be synced again.
   void forget_unsynced() { has_unsynced_ = false; }
   // Writes to `mark` that this segment is empty, so recovery does not scan it.
   void mark_closed(const Segment& active) { write_mark({active.format.key}); }
@@ -70,7 +70,7 @@ class LogWriter {
   int64_t sync_at_ns_ = 0;
   uint64_t last_reused_id_ = 0;
   uint64_t laid_end_ = 0;       // the file's blocks are written up to this offset
-  SyncMark last_written_;       // the last batch, as it is marked when it is synced
+  SyncMark last_written_;       // what `mark` will record after the next fsync
   uint32_t synced_number_ = 0;  // of the last batch of the segment that was synced
 };
 

@@ -34,11 +34,11 @@ class [[nodiscard]] Lookup {
   // For a lookup of the next or last message: true if the caller has to retry.
   bool is_undecided() const { return !is_found() && !is_absent(); }
 
-  // Only if it is found.
+  // Valid only if is_found() is true.
   T& value() & { return result_.value(); }
   const T& value() const& { return result_.value(); }
   T value() && { return std::move(result_).value(); }
-  // Only if it is not found.
+  // Valid only if is_found() is false.
   const Error& error() const { return result_.error(); }
 
  private:

@@ -15,7 +15,7 @@
 
 namespace pipit::js::store {
 
-// A stream's share of a missing segment, with the figures of its Part.
+// A stream's share of a missing segment, with the counts from its Part.
 struct MissingPart {
   SequenceRange range;
   uint64_t segment_key = 0;

@@ -1,4 +1,4 @@
-// How a FileStore follows the server's memory limit, and reports what it holds.
+// Fits a FileStore into the server's memory limit, and reports its memory use.
 #include <algorithm>
 #include <bit>
 #include <cstddef>

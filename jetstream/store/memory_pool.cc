@@ -28,7 +28,7 @@ SizeClass size_class_of(size_t bytes) {
   return {(shift - 3) * 16 + (last >> shift), ((last >> shift) + 1) << shift};
 }
 
-// With the header and the alignment of a usual allocator.
+// Includes the header and alignment of a typical allocator.
 size_t size_on_heap(size_t bytes) { return std::max<size_t>((bytes + 8 + 15) / 16 * 16, 32); }
 
 }  // namespace
@@ -86,7 +86,7 @@ void MemoryPool::release(void* block, size_t bytes) {
   chunks_.erase(reinterpret_cast<uintptr_t>(chunk->pages));
 }
 
-// Null: the block is on the heap.
+// Returns the block's chunk, or null if the block is on the heap.
 MemoryPool::Chunk* MemoryPool::find(const void* block) {
   const auto address = reinterpret_cast<uintptr_t>(block);
   const auto after = chunks_.upper_bound(address);

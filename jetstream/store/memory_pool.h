@@ -26,7 +26,7 @@ class MemoryPool {
   void* allocate(size_t bytes);
   void release(void* block, size_t bytes);
 
-  // What a block of this size takes in a chunk.
+  // Returns the bytes that a block of this size occupies in a chunk.
   static size_t block_size(size_t bytes);
   // The bytes of all blocks in use.
   size_t used() const { return heap_bytes_ + block_bytes_; }
@@ -51,7 +51,7 @@ class MemoryPool {
 
   const PageSource pages_;
   std::map<uintptr_t, Chunk> chunks_;  // by address
-  std::vector<Chunk*> with_room_;      // the first of the list of each size class
+  std::vector<Chunk*> with_room_;      // the list head for each size class
   size_t heap_bytes_ = 0, block_bytes_ = 0, touched_bytes_ = 0;
 };
 

@@ -34,8 +34,8 @@ class MemorySnapshot final : public Snapshot {
   struct CandidateMessages {
     std::string prefix, patterns;  // of the filter
     size_t empty_pieces = 0;
-    std::optional<std::string> next_subject = "";  // nothing: all were visited
-    std::vector<uint64_t> sequences = {};          // then sorted
+    std::optional<std::string> next_subject = "";  // nullopt: all subjects were visited
+    std::vector<uint64_t> sequences = {};          // sorted once all subjects were visited
   };
 
   // Both need the lock. The first works like MemoryStream::list_more().

@@ -16,7 +16,7 @@
 
 namespace pipit::js::store {
 
-// The `store_dir` kNoDisk selects it.
+// Used when `store_dir` is kNoDisk.
 class MemoryVfs final : public Vfs {
  public:
   explicit MemoryVfs(std::shared_ptr<MemoryUse> use);

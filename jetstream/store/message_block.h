@@ -24,7 +24,7 @@ struct MessageBlock {
   std::unique_ptr<char[]> bytes;
   std::list<std::string> unpacked;    // the bodies of compressed messages
   std::vector<MessageView> messages;  // sorted by sequence; never empty
-  // From this sequence up to the last of `messages` there are no others.
+  // The stream has no other messages between this sequence and the last of `messages`.
   uint64_t first_seq = 0;
   size_t memory_bytes = 0;  // of `bytes` and `unpacked`
 

@@ -34,7 +34,7 @@ class PartCount {
   Index& index_;
   const SequenceRange range_;
   const std::function<void()> step_;
-  // By row: the entries before the range, and the deleted ones in it.
+  // Counts for each row the entries that precede the range or are deleted.
   std::optional<std::unordered_map<uint32_t, uint32_t>> excluded_;
 };
 

@@ -62,7 +62,7 @@ bool thin_out(State& state, BloomFilter::Budget& budget) {
 
 }  // namespace
 
-// The other half is for messages.
+// Filters get half of the available memory; the other half is for messages.
 uint64_t FileStore::room_for_filters() const {
   return options_.memory->limit == 0 ? UINT64_MAX : options_.memory->free_bytes() / 2;
 }
@@ -108,10 +108,10 @@ bool FileStore::make_filters() {
     filters_.bits_per_key = std::min(filters_.bits_per_key + 1, BloomFilter::kMostBitsPerKey);
   bool has_made_one = false;
   for (const Chosen& chosen : all) {
-    // With a margin, or a filter would be made and dropped again and again.
+    // The margin prevents building and dropping the same filter repeatedly.
     if (filters_.bytes + filters_.most / 8 > room_for_filters()) break;
     auto index = files_.index(chosen.part->segment, chosen.count, chosen.stream);
-    // If messages are missing, find_missing() comes first.
+    // Skips an index with missing messages, which find_missing() has to handle first.
     if (!index || index.value()->size() != chosen.count) continue;
     auto filter = chosen.is_for_ids ? BloomFilter::of_ids(*index.value(), filters_)
                                     : BloomFilter::of_subjects(*index.value(), filters_);

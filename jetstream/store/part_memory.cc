@@ -29,7 +29,7 @@
 namespace pipit::js::store {
 namespace {
 
-// With the allocator's header, the counters of its shared_ptr, and that pointer.
+// Includes the allocator's header, the shared_ptr and its counters.
 constexpr uint64_t kBytesOfPart = sizeof(Part) + 48;
 constexpr size_t kMostMerged = 16;  // segments; all their index files are open meanwhile
 constexpr uint64_t kLeastGrowth = 6;

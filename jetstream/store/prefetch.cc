@@ -82,7 +82,7 @@ void FileStore::prefetch(StreamId id, std::string_view subject, uint64_t bytes) 
     read({0, ~uint64_t{0}}, std::min(bytes / counted_bytes(1, 0, 0) + 2, kOldestMost));
   const auto tail = count_for_limit(mutex_, state_, id, subject);
   if (!tail) return;
-  // The same reads again, without the lock.
+  // Repeats the same reads without the lock, to fill the caches.
   const auto most = static_cast<uint64_t>(limits.value().max_msgs_per_subject);
   uint64_t evicted = 0;
   if (tail->count < most) {
@@ -100,7 +100,7 @@ void FileStore::prefetch(StreamId id, std::string_view subject, uint64_t bytes) 
     };
     (void)look_through(id, tail->listed_to, Way::forwards, list, subject).ok();
   }
-  // Its removal looks it up by its sequence.
+  // The eviction will look this message up by sequence.
   if (evicted != 0) read({evicted, evicted}, 1);
   (void)count_for_limit(mutex_, state_, id, subject);
 }

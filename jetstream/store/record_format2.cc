@@ -54,7 +54,7 @@ uint64_t flags_of(const Record& record) {
          (static_cast<uint64_t>(record.kind) - 1) << kKindShift;
 }
 
-// What a header says about the body.
+// The position and layout of a record's body, from its header.
 struct Body {
   uint64_t flags = 0;
   size_t at = 0, size = 0;  // in the record; the checksum of a long body stands just before it

@@ -8,7 +8,7 @@
 
 namespace pipit::js::store {
 
-// A checksum that also covers the place of the bytes.
+// Returns a checksum that also covers the segment's key and the offset.
 uint64_t bound_checksum(Bytes bytes, uint64_t key, uint64_t offset);
 
 namespace format1 {

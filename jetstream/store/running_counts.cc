@@ -17,7 +17,7 @@ bool State::has_tails(const Stream& stream) const {
 }
 
 std::optional<bool> State::has_subject(Stream& stream, std::string_view subject, uint64_t through) {
-  // A publisher waits for this.
+  // The search is short, because a publisher waits for it.
   constexpr int kLookedMost = 8;  // messages of a part
   constexpr int kIndexesMost = 64;
   const uint64_t hash = hash_subject(subject);

@@ -29,7 +29,7 @@ class SeenSubjects {
     const uint64_t hash = XXH3_64bits_withSeed(subject.data(), subject.size(), seed_);
     return count_ > 0 && slot_of(std::max<uint64_t>(hash, 1)) != 0;
   }
-  // The same for subjects that are known only by their hash_subject(). Do not mix both kinds.
+  // Inserts a subject by its hash_subject(). Do not mix this with insert() in one set.
   void insert_hash(uint64_t hash) { insert({reinterpret_cast<const char*>(&hash), sizeof hash}); }
   bool has_hash(uint64_t hash) { return has({reinterpret_cast<const char*>(&hash), sizeof hash}); }
   size_t size() const { return count_; }
@@ -49,7 +49,7 @@ class SeenSubjects {
   }
 
   const uint64_t seed_;
-  std::vector<uint64_t> slots_;  // a power of two; 0: empty
+  std::vector<uint64_t> slots_;  // the size is a power of two; 0 marks an empty slot
   size_t count_ = 0;
 };
 

@@ -107,7 +107,7 @@ Result<void> SegmentCopy::save_index() {
   return saved;
 }
 
-// Passes the messages of the new segment to `sink`, and the young ids of the messages that were not copied.
+// Passes the new segment's messages to `sink`, and the recent ids of deleted messages.
 Result<void> SegmentCopy::pass_index(const std::shared_ptr<File>& file, IndexSink& sink) {
   FileWindow bytes(file, segment->end);
   SegmentScan scan(bytes, segment->format, verify_);

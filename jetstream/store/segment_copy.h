@@ -26,7 +26,7 @@ class SegmentCopy {
  public:
   struct Source {
     std::shared_ptr<Segment> segment;
-    uint32_t erased = 0;  // as it was when the segment was chosen
+    uint32_t erased = 0;  // Segment::erased when the copy began
   };
   // A stream's part of a source, with its deletions at the start of the copy.
   struct SourcePart {
@@ -39,8 +39,8 @@ class SegmentCopy {
     int64_t ids_after_ns = 0;    // newer ids are kept, even those of deleted messages
     bool compresses = false;     // StreamSettings::compress
     uint32_t copied = 0;         // messages
-    SequenceRange range;         // from the first to the last of them
-    SequenceSet with_ids;        // those of them that have an id
+    SequenceRange range;         // the sequences of the copied messages
+    SequenceSet with_ids;        // copied messages that have an id
     uint64_t counted = 0;        // their counted bytes
     std::shared_ptr<Part> part;  // make_parts() sets it
   };

@@ -66,8 +66,8 @@ class SegmentWriter {
   const SegmentFormat format_;
   BatchHeader batch_;
   bool has_blocks_ = false;
-  std::string bytes_;                 // of that batch
-  uint64_t offset_ = kSegmentHeader;  // where it begins
+  std::string bytes_;                 // the open batch
+  uint64_t offset_ = kSegmentHeader;  // the offset of the open batch
 };
 
 }  // namespace pipit::js::store

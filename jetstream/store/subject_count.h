@@ -17,7 +17,7 @@ class SubjectCount {
   bool tracks(uint64_t hash) const { return is_tracked_ && hash <= through_; }
   void change(int64_t subjects) { sum_ += subjects; }
   void lose_track() { is_tracked_ = false; }
-  // False: tracking has made as many lookups in indexes as it may between two requests.
+  // Returns false if tracking has used up its index lookups until the next request.
   bool take_lookup() { return lookups_ > 0 && lookups_-- > 0; }
 
   // ---- For SubjectCounter.
@@ -55,7 +55,7 @@ class SubjectCount {
     lose_track();
   }
 
-  // When SubjectCounter counts in the background.
+  // The state that decides when SubjectCounter counts in the background.
   struct Schedule {
     bool is_watched = false;    // a client has asked since the start, and no read has failed since
     bool is_requested = false;  // a client has got an inexact answer since the last round began

@@ -19,7 +19,7 @@ constexpr uint64_t kWorkOfMessage = 32;  // to find one among deleted ones may t
 // Counts the subjects with a hash in [first, last] that a stream has at the moment of construction.
 class SubjectSlice {
  public:
-  // With the store's lock.
+  // The caller holds the store's lock.
   SubjectSlice(FairMutex& mutex, SegmentFiles& files, const Stream& stream, uint64_t first,
                uint64_t last)
       : mutex_(mutex),
@@ -32,7 +32,7 @@ class SubjectSlice {
       if (part->live > 0) parts_.push_back({*part, part->segment->hold});
   }
 
-  // Without the lock. False: the count would take more than `max_work`, and found() is too low.
+  // Call it without the lock. Returns false at `max_work`; found() is then too low.
   Result<bool> count(uint64_t max_work) {
     max_work_ = max_work;
     // The newest parts come first, because their messages are least likely to be deleted.
@@ -126,7 +126,7 @@ class SubjectSlice {
     return {};
   }
 
-  // For a part of which nearly all is deleted.
+  // Counts a part in which nearly all messages are deleted.
   Result<void> count_remaining(const Part& part, Index& index) {
     IndexEntry entry;
     for (uint32_t number = 0; ++work_ <= max_work_; ++number, ++fixed_work_) {

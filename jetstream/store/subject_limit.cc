@@ -76,7 +76,7 @@ Result<bool> SubjectLimit::count_more() {
   return !is_counted();
 }
 
-// Where the limit refuses new messages, damage may have brought deleted ones back.
+// With discard_new_per_subject, messages that damage has revived may exceed the limit.
 bool SubjectLimit::holds(const Stream& stream) {
   return stream.settings.max_msgs_per_subject > 0 && !stream.settings.discard_new_per_subject &&
          !stream.untrimmed;

@@ -17,7 +17,7 @@ class SubjectLimit {
  public:
   SubjectLimit(State& state, const Stream& stream, std::string_view subject, Patience patience);
 
-  // Nothing: the subject has room. With Patience::now it returns Errc::timeout instead of a disk read or a long count.
+  // Returns nullopt if the subject has room. With Patience::now, slow work gives Errc::timeout.
   Result<std::optional<IndexEntry>> find_evicted();
   // Does a short piece of the count that find_evicted() needs. False: the count is finished.
   Result<bool> count_more();
@@ -25,7 +25,7 @@ class SubjectLimit {
   // sealed part.
   static Result<SubjectTail> list(const Part& part, Index& index, std::string_view subject,
                                   SubjectTail tail, size_t most);
-  // The subject has no message below this sequence, in either view. It asks only the cache, and takes any stream.
+  // Returns a lower bound for the subject's sequences, from the cache alone. Works for any stream.
   static uint64_t first_possible(State& state, const Stream& stream, std::string_view subject);
   // True if no subject of the stream has more messages than a limit allows.
   static bool holds(const Stream& stream);

@@ -26,7 +26,7 @@ struct SubjectTail {
 
   void append(uint64_t seq);
   void remove(uint64_t seq);
-  void restore(uint64_t seq);  // takes back remove()
+  void restore(uint64_t seq);  // undoes remove()
   // Adds `messages` that are older than all others. None of them lies below `seq`.
   void prepend(uint64_t messages, uint64_t seq);
 };

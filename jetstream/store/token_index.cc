@@ -184,7 +184,7 @@ bool TokenIndexes::has_room(uint32_t rows) {
   return bytes_ + kTokenIndexOverhead + 2 * kIndexedTokens * size_t{rows} <= most_bytes_;
 }
 
-// Without columns, `kept` removes the index.
+// Stores the index, or removes it if `kept` has no columns.
 void TokenIndexes::keep(const Key& key, Kept kept) {
   const std::lock_guard lock(mutex_);
   if (const auto old = kept_.extract(key)) bytes_ -= old.mapped().bytes;

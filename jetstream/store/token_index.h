@@ -32,7 +32,7 @@ class Candidates {
  public:
   Candidates(std::shared_ptr<const TokenColumns> columns, std::string_view patterns);
 
-  bool has(uint32_t row) const;  // `row` is one of the index
+  bool has(uint32_t row) const;  // `row` must exist in the index
   // Returns all candidate rows in ascending order, or nullopt if there are more than `most`.
   std::optional<std::vector<uint32_t>> list(size_t most) const;
 
@@ -45,7 +45,7 @@ class Candidates {
   uint32_t next(const std::vector<Wanted>& wanted, size_t row) const;
 
   std::shared_ptr<const TokenColumns> columns_;
-  std::vector<std::vector<Wanted>> patterns_;  // of each, the bytes that a row must have
+  std::vector<std::vector<Wanted>> patterns_;  // the bytes that each pattern needs in a row
 };
 
 class TokenIndexes {

@@ -32,7 +32,7 @@ class WriteHealth {
     size_t bytes = 0;
   };
   void committed(const Commit& commit);
-  // After failed(), whose error stays the cause until put_back().
+  // Call it after failed(). That error remains the cause until put_back().
   void displace() { is_displaced_ = true; }
   void put_back();
   // A client has purged a whole stream. While writes fail, that is taken as an attempt to free the disk.
@@ -53,7 +53,7 @@ class WriteHealth {
   bool is_full() const { return is_full_; }
   // True if the active segment lies in the space of `reserve`, so that only deletions may be written to it.
   bool is_on_reserve() const { return is_on_reserve_; }
-  // The size of a message that has found no room lately; 0: none has, or there is room for it now.
+  // Returns the size of a recently rejected message that still does not fit, or 0.
   size_t missing_bytes() const;
   const Error& cause() const { return cause_; }  // of the latest failure
   // As FileStore::fault().

@@ -54,7 +54,7 @@ class OpenFile final : public js::archive::ByteSource, public js::archive::ByteS
   std::unique_ptr<std::FILE, Close> file_;
 };
 
-// The state and the consumers of a backup, and then its messages.
+// Reads a backup's state and consumers, and then its messages.
 class BackupEntries {
  public:
   Result<void> open(const std::string& path) {

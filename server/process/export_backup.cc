@@ -117,7 +117,7 @@ class SessionExport {
         next.config.ack_wait_ns = theirs.ack_wait_ns;
         next.config.max_ack_pending = theirs.max_ack_pending;
         next.config.max_deliver = -1;
-        // A consumer without deliveries would begin anew, by its deliver policy.
+        // A consumer without deliveries would start over according to its deliver policy.
         next.state.delivered = next.state.ack_floor = {1, std::max(done_seq, after_seq)};
         ++written_;
       }
@@ -136,7 +136,7 @@ class SessionExport {
   void translate(BackedUpMessage& message) const {
     std::optional<Session> session = mqtt::read_session_record(message.payload);
     if (!session) return;
-    // With the changes that follow the record.
+    // Includes the changes that were stored after the record.
     session->subscriptions = sessions_.at(proto::short_hash(session->client_id)).subscriptions;
     message.subject = std::string(mqtt::kSessionSubjects) + (domain_.empty() ? "" : domain_ + ".") +
                       proto::short_hash(session->client_id);

@@ -75,7 +75,7 @@ void HeapWatch::run() {
     const uint64_t total =
         ledger_.reported_bytes() + static_cast<uint64_t>(std::max<int64_t>(bytes, 0));
     const bool is_filling = limit != 0 && total > limit / 2;
-    // Free memory must not count as held. Otherwise there is no hurry, and returning it locks the heap.
+    // Trimming locks the heap, so it is urgent only near the limit, where free memory would count.
     if (const auto began = Clock::now(); (is_filling && bytes > least_since_return + step) ||
                                          (bytes > least + kWorthLooking && began >= next_return)) {
       // CPU time, because on a busy machine a short wait for a core would put off the next return by minutes.

@@ -44,7 +44,7 @@ const char* name_of_level(LogLevel level) {
   return kNames[static_cast<size_t>(level)];
 }
 
-// A dot and the first `digits` of the fraction of the second.
+// Returns a dot and the first `digits` fractional digits of the second.
 std::string fraction_text(int64_t unix_ns, size_t digits) {
   return '.' + std::to_string(kNsPerSecond + unix_ns % kNsPerSecond).substr(1, digits);
 }
@@ -147,7 +147,7 @@ void LogOutput::rotate() {
   // Another program may hold the file on Windows. Then the next line tries again.
   if (std::rename(settings_.path.c_str(), (settings_.path + stamp).c_str()) != 0 && errno != ENOENT)
     return;
-  // If the new file cannot be opened, lines go on into the renamed one.
+  // If the new file cannot be opened, logging continues in the renamed one.
   const auto opened = open(settings_, false);
   if (!opened.ok()) return;
   close_log(std::exchange(fd_, opened.value()));

@@ -28,10 +28,10 @@ class LogOutput {
     bool time = true, utc = false;
     int64_t size_limit = 0;  // 0: never rotate
     int64_t max_files = 0;   // 0: keep all; counts the live file too
-    // Only without a path.
+    // Applies only if `path` is empty.
     bool syslog = false;
     std::string remote_syslog;  // replaces the local syslog; see open_syslog()
-    bool json = false;          // not for syslog, which has a form of its own
+    bool json = false;          // ignored for syslog, which has its own format
     bool to_syslog() const { return path.empty() && (syslog || !remote_syslog.empty()); }
     bool operator==(const Settings&) const = default;
   };
@@ -39,7 +39,7 @@ class LogOutput {
   // Returns the descriptor, which is 2 for stderr. A named pipe without a reader is an error,
   // unless `wait` is set.
   static Result<int> open(const Settings& settings, bool wait);
-  // Owns `fd`, which open() gave.
+  // Takes ownership of `fd`, which comes from open().
   LogOutput(Settings settings, int fd);
   ~LogOutput();
   LogOutput(const LogOutput&) = delete;

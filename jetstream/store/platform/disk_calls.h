@@ -20,7 +20,7 @@ ptrdiff_t read_cached(int file, std::span<std::byte> into, uint64_t offset);
 // The bytes that quotas leave to this user and group; UINT64_MAX if there are none, or the system does not tell.
 uint64_t left_of_quotas(int folder);
 
-// Differs after each start of the machine. Empty: not known.
+// Returns an id that changes with each boot, or an empty string if it is unknown.
 std::string boot_id();
 
 }  // namespace pipit::js::store

@@ -1,6 +1,6 @@
 // The store's clocks, random numbers, threads and memory on Windows.
 #include <windows.h>
-// It needs the types of windows.h.
+// The next header needs the types of windows.h.
 #include <bcrypt.h>
 
 #include <cstdint>

@@ -126,7 +126,7 @@ std::wstring path_from(Call call) {
   return path;
 }
 
-// Absolute, and with the prefix \\?\, without which a path ends at 260 characters. Empty: `path` is invalid.
+// Returns the absolute path with the prefix that lifts the 260-character limit; empty if invalid.
 std::wstring long_path(const std::string& path) {
   const std::wstring given = to_utf16(path);
   std::wstring full = path_from([&](wchar_t* out, DWORD size) {
@@ -137,7 +137,7 @@ std::wstring long_path(const std::string& path) {
   return full.starts_with(LR"(\\)") ? LR"(\\?\UNC)" + full.substr(1) : LR"(\\?\)" + full;
 }
 
-// With links and junctions resolved. Empty: the driver of the volume does not tell.
+// Resolves links and junctions. Returns an empty path if the volume's driver cannot.
 std::wstring final_path(const Handle& file) {
   return path_from([&](wchar_t* out, DWORD size) {
     return GetFinalPathNameByHandleW(file.get(), out, size, FILE_NAME_NORMALIZED);
@@ -249,7 +249,7 @@ class WindowsFile final : public File {
 
 class WindowsVfs final : public DiskVfs {
  public:
-  // `place`: from long_path(). `folder`: open there.
+  // `place` comes from long_path(), and `folder` is its open handle.
   WindowsVfs(std::wstring place, const Handle& folder)
       : place_(std::move(place)), folder_(final_path(folder)) {
     if (folder_.empty()) folder_ = place_;
@@ -268,7 +268,7 @@ class WindowsVfs final : public DiskVfs {
     if (is_held(fault))
       return Error{Errc::io, EWOULDBLOCK, "lock", path + " is in use by another broker"};
     if (fault != 0) return windows_error("open", path + '/' + kLockName, fault);
-    // A flush needs the right to write. That of a directory also covers the directories above it.
+    // Flushing needs write permission. A directory's flush also covers its parents.
     fault = open_folder(folder_, FILE_ADD_FILE, synced_folder_);
     if (fault == 0) fault = fault_of(FlushFileBuffers(synced_folder_.get()));
     if (fault == 0) return {};
@@ -334,7 +334,7 @@ class WindowsVfs final : public DiskVfs {
   Result<void> sync_names() override {
     if (synced_folder_ && !FlushFileBuffers(synced_folder_.get()))
       return windows_error("sync", "the directory", GetLastError());
-    return {};  // where it cannot be done, warnings() says so
+    return {};  // unsupported here; warnings() reports that
   }
 
   // The figure takes the user's quota into account.
@@ -399,7 +399,7 @@ class WindowsVfs final : public DiskVfs {
   }
 
   const std::wstring place_;  // where the next start looks
-  std::wstring folder_;       // where that led when the directory was opened
+  std::wstring folder_;       // `place_` as it resolved when it was opened
   Handle lock_;
   Handle synced_folder_;  // null: the file system cannot sync directories
 };

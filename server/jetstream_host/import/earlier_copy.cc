@@ -25,7 +25,7 @@ uint64_t consumer_seq_in(simdjson::dom::object info, std::string_view member) {
   return seq;
 }
 
-// Other consumers are deleted when nobody uses them, or when a mirror or a source takes their place.
+// Other consumers are deleted when inactive, or when a mirror or source replaces them.
 bool is_lasting(const js::ConsumerConfig& consumer) {
   return consumer.is_durable() && !consumer.sourcing && consumer.inactive_threshold_ns == 0;
 }

@@ -20,7 +20,7 @@ bool has_streams(const Options& options, std::string_view account) {
   });
 }
 
-// The entry for an account in a configuration file.
+// Returns the configuration text that defines this account.
 std::string entry(const std::string& account) {
   return "\"accounts { " + account + " { jetstream: enabled } }\"";
 }

@@ -23,7 +23,7 @@ std::streamoff significant_tail(std::string_view name) {
   return name.ends_with("meta.inf") || name.ends_with("o.dat") ? 1 << 20 : 0;
 }
 
-// A line of the record; empty: a file cannot be read.
+// Returns the stream's line for the record, or an empty string if a file is unreadable.
 std::string record_line(const NatsStream& stream) {
   if (!stream.fault.empty()) return {};
   proto::Sha256 digest;

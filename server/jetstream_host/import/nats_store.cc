@@ -41,7 +41,7 @@ std::vector<std::string> files_below(const fs::path& folder, std::error_code& er
   return names;
 }
 
-// Empty if there is no error, or no such folder.
+// Returns an error text, which is empty if there is no error or the folder is missing.
 std::string fault_of_folder(const fs::path& folder, const std::error_code& error) {
   if (!error || error == std::errc::no_such_file_or_directory ||
       error == std::errc::not_a_directory)
@@ -49,7 +49,7 @@ std::string fault_of_folder(const fs::path& folder, const std::error_code& error
   return folder.string() + " cannot be read: " + error.message();
 }
 
-// nullopt: `folder` has no stream.
+// Returns nullopt if `folder` holds no stream.
 std::optional<NatsStream> read_stream_folder(const fs::path& account, const fs::path& folder) {
   NatsStream stream;
   stream.account = account.filename().string();

@@ -12,7 +12,7 @@
 namespace pipit {
 
 struct NatsStream {
-  std::string account, name;  // as their folders are called
+  std::string account, name;  // the names of their folders
   std::string account_path, path;
   uint64_t bytes = 0;  // of its files
   uint64_t stamp = 0;  // a hash of the names, sizes and times of its files

@@ -24,7 +24,7 @@ class SourcePositions {
  public:
   explicit SourcePositions(const js::StreamConfig& config);
 
-  // As RestoreSink::found().
+  // Call it for each message, like RestoreSink::found().
   void take(const js::ArchivedMessage& message);
   // After the last take(). Also marks the mirror and the sources (inherited_consumer.h). Returns the names of the origins
   // whose position is not certain.

@@ -23,7 +23,7 @@ namespace {
 // The store may have much to write before it answers.
 constexpr std::chrono::milliseconds kAnswerWithin(600'000);
 
-// Hands a backup to the server, which answers each piece.
+// Uploads a backup to the server, which acknowledges each chunk.
 class BackupUpload final : public js::archive::ByteSink {
  public:
   BackupUpload(Client& client, const js::StreamConfig& config, size_t piece)
@@ -75,7 +75,7 @@ class BackupUpload final : public js::archive::ByteSink {
   Client& client_;
   const js::StreamConfig& config_;
   const size_t piece_;
-  std::string subject_;  // where the pieces go; empty: it has not begun
+  std::string subject_;  // receives the chunks; empty until the restore begins
   std::string gathered_;
 };
 

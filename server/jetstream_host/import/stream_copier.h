@@ -24,11 +24,11 @@ class JetStream;
 class StreamCopier {
  public:
   struct StoreKeys {
-    std::vector<std::string> secrets;  // of encrypted streams
-    std::string advice;                // how to give one, for the error if there is none
+    std::vector<std::string> secrets;  // keys for encrypted streams
+    std::string advice;                // how to supply a key; used in the error for a missing one
   };
   struct Copied {
-    std::string text;      // for people: what the stream has, and what is damaged
+    std::string text;      // a summary of the contents and any damage, for the operator
     bool damaged = false;  // messages or consumers were left out
   };
 
@@ -39,7 +39,7 @@ class StreamCopier {
   ~StreamCopier();
   StreamCopier(const StreamCopier&) = delete;
 
-  // The errors of copy() that are known without reading a file.
+  // Returns the errors of copy() that can be detected without reading a file.
   Result<void> check(const NatsStream& stream) const;
   // Copies the stream into the account with the same name. Replaces an earlier import, unless
   // clients have used it.

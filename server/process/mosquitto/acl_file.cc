@@ -31,7 +31,7 @@ bool has_placeholder_in_level(const std::string& topic) {
   return first_placeholder(replaced(replaced(spread, "/%u/", "/"), "/%c/", "/")) != kNowhere;
 }
 
-// Where the topic has text that permissions would read as a template or as an escape.
+// Returns the first position that permissions would read as a template or an escape.
 size_t first_ambiguity(std::string_view topic, bool is_pattern) {
   for (size_t begin = 0, end = 0; begin < topic.size(); begin = end + 1) {
     end = std::min(topic.find('/', begin), topic.size());

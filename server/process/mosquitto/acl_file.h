@@ -27,7 +27,7 @@ class AclFile {
     std::string place;  // of its first `user` line
     std::vector<Rule> rules;
   };
-  // By the name of the user; that of anonymous clients is empty.
+  // Keyed by user name, which is empty for anonymous clients.
   const std::map<std::string, Section, std::less<>>& sections() const { return sections_; }
 
   // `user` is empty for anonymous clients.

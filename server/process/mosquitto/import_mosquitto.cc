@@ -45,7 +45,7 @@ std::string config_list(const std::vector<std::string>& texts) {
   return "[" + out + "]";
 }
 
-// A block, with `between` in front of each side.
+// Returns a permissions block, with `between` before its publish and subscribe entries.
 std::string permissions_text(const Permissions& permissions, const std::string& between) {
   std::string out = "{";
   for (const auto& [name, rules] : {std::pair("publish", &permissions.publish),
@@ -91,7 +91,7 @@ std::string address_text(const Listener& listener) {
   return out;
 }
 
-// Its address and its `tls` block, with `between` in front of each.
+// Returns the listener's address and `tls` block, each preceded by `between`.
 std::string listener_text(const Listener& listener, const std::string& between) {
   std::string out = between;
   if (listener.port == 0)
@@ -214,7 +214,7 @@ std::string config_text(const MosquittoConfig& config, const ImportedLogins& log
   return out + listeners_text(config, logins.listeners) + users_text(logins);
 }
 
-// For example, this build may lack TLS.
+// Warns if the generated configuration is invalid, for example in a build without TLS.
 void warn_of_faults(const std::string& text, SourceFiles& files) {
   Options options;
   ProcessOptions process;

@@ -16,7 +16,7 @@
 namespace pipit::mosquitto {
 namespace {
 
-// Why Pipit cannot protect the listener as Mosquitto does. Empty: it can.
+// Returns why Pipit cannot protect the listener as Mosquitto does, or an empty string.
 std::string obstacle_of(const Listener& listener) {
   if (!listener.obstacle.empty())
     return "without " + listener.obstacle + " it would grant more access";
@@ -42,7 +42,7 @@ MqttLogin::Name name_source_of(const Listener& listener) {
   return has_passwords(listener) ? password : unchecked;
 }
 
-// Whether the names on this listener have nothing to do with the list of users.
+// True if this listener's user names are independent of the user list.
 bool has_own_names(const ImportedListener& each) { return has_own_users(each.login.name); }
 
 // True if every user of `model` has at least the same permissions on `other`.
@@ -82,7 +82,7 @@ class LoginImport {
                 .first->second;
   }
 
-  // `theirs`: what Mosquitto calls the user.
+  // `theirs` is the user's name in Mosquitto.
   void add_user(const Listener& listener, const std::string& name, const std::string& theirs,
                 std::string password) {
     User& user = out_.users.emplace_back();

@@ -152,7 +152,7 @@ class MosquittoReader {
     return files_.locate(*line_, value_);
   }
 
-  // The import does not read it, but the start does.
+  // The import does not read this file, but the server needs it at startup.
   std::string tls_file() {
     std::string file = path();
     if (std::error_code ignored; !std::filesystem::exists(system_path(file), ignored))
@@ -174,7 +174,7 @@ class MosquittoReader {
 
   void include() {
     namespace fs = std::filesystem;
-    // By their names without case, then with capitals first.
+    // Sorted by name ignoring case; ties put capitals first.
     std::vector<std::pair<std::string, std::string>> found;
     std::error_code error;
     const std::string folder = path();
@@ -229,7 +229,7 @@ class MosquittoReader {
       if (!is_one_of(word_, "ipv4 ipv6")) refuse("ipv4 or ipv6");
       current().socket_domain = word_ == "ipv4" ? AddressFamily::ipv4 : AddressFamily::ipv6;
     } else if (key_ == "accept_protocol_versions") {
-      // With fewer versions, it is an obstacle.
+      // Pipit cannot restrict protocol versions, so a shorter list blocks the listener's import.
       return std::ranges::all_of(std::string_view("345"), [this](char version) {
         return value_.substr(0, value_.find('#')).find(version) != value_.npos;
       });
@@ -364,7 +364,7 @@ class MosquittoReader {
   std::string location_place_;
   bool opens_default_ = false, per_listener_ = false, was_per_listener_ = false,
        has_security_ = false;
-  // The line at hand. `word_` is the first word of its value.
+  // The current line. `word_` is the first word of its value.
   const SourceLine* line_ = nullptr;
   std::string_view key_, value_, word_;
 };

@@ -39,7 +39,7 @@ struct Listener {
 
 struct MosquittoConfig {
   std::vector<Listener> listeners;     // for MQTT
-  bool username_as_client_id = false;  // on any of them
+  bool username_as_client_id = false;  // true if any listener sets it
   bool has_acl_plugin = false;
   bool persistence = false, retains = true;
   std::string persistence_location;

@@ -23,7 +23,7 @@ class Plugins {
 
   // Each returns the number of the plugin, to which the following options belong. `name` may be empty.
   size_t load(const SourceLine& line, std::string_view name, std::string_view library);
-  // Nothing: no plugin was loaded with this name.
+  // Returns nullopt if no plugin has this name.
   std::optional<size_t> select(std::string_view name);
   // A line `plugin_opt_NAME`, `auth_opt_NAME` or `auth_plugin_deny_special_chars`.
   void take_option(const SourceLine& line);
@@ -37,7 +37,7 @@ class Plugins {
   struct Plugin {
     std::string place, name;
     Kind kind = Kind::unknown;
-    std::string file = {};  // the one that it reads
+    std::string file = {};  // the password or ACL file that the plugin reads
   };
 
   SourceFiles& files_;

@@ -89,7 +89,7 @@ void SourceFiles::fail(const std::string& place, std::string_view what) {
   add(Kind::error, place, std::string("error: ").append(what));
 }
 
-// The most important come last, where a terminal shows them.
+// Prints the most important remarks last, where a terminal leaves them visible.
 void SourceFiles::report() const {
   std::string out;
   for (const auto& [kind, heading] :

@@ -1,4 +1,4 @@
-// SourceFiles: reads the files of a Mosquitto as lines, and collects what the import has to say about them.
+// SourceFiles: reads Mosquitto's files as lines, and collects the import's diagnostics.
 #pragma once
 #include <array>
 #include <cstddef>
@@ -35,9 +35,9 @@ class SourceFiles {
   // None of these prints the text of a line, which may contain a password. A repeated remark is printed once.
   // A line changes something for devices, because it cannot be carried over.
   void warn(const std::string& place, std::string_view what) { add(Kind::change, place, what); }
-  // A line is left out, and no device notices it.
+  // Reports an omitted line that does not affect devices.
   void note(const std::string& place, std::string_view what) { add(Kind::harmless, place, what); }
-  // Pipit differs from Mosquitto, whatever the lines say.
+  // Reports a general difference between Pipit and Mosquitto.
   void advise(std::string_view what) { add(Kind::advice, {}, what); }
   void fail(const std::string& place, std::string_view what);
   bool has_warned() const { return !lines_of(Kind::change).empty(); }

@@ -1,7 +1,7 @@
 // `pipit --signal` on Windows. The server listens on a named pipe that has its pid in the name. A command writes one byte,
 // the Signal, and reads until the server closes the pipe: one letter, and after a refused reload the reason.
 #include <windows.h>
-// It needs the types of windows.h.
+// The next header needs the types of windows.h.
 #include <sddl.h>
 
 #include <cerrno>
@@ -30,7 +30,7 @@ using Handle = std::unique_ptr<void, CloseKernelHandle>;
 
 std::wstring pipe_name(int pid) { return LR"(\\.\pipe\pipit-)" + std::to_wstring(pid); }
 
-// Null: it has failed. Only the system, administrators and the owner of this process may open it, on this machine.
+// Returns null on failure. Only the local system, administrators and the owner may open the pipe.
 Handle create_pipe(DWORD flags) {
   SECURITY_ATTRIBUTES rights{sizeof rights, nullptr, FALSE};
   if (!ConvertStringSecurityDescriptorToSecurityDescriptorW(
@@ -76,7 +76,7 @@ void take_commands(Handle pipe) {
 int send_command(int pid, Signal signal, std::string& answer) {
   const std::wstring name = pipe_name(pid);
   HANDLE opened = nullptr;
-  // Anonymous, or a program that has taken the name could act with the rights of this user.
+  // Connects anonymously, so that a program which squats on the name cannot impersonate this user.
   while ((opened = CreateFileW(name.c_str(), GENERIC_READ | GENERIC_WRITE, 0, nullptr,
                                OPEN_EXISTING, SECURITY_SQOS_PRESENT | SECURITY_ANONYMOUS,
                                nullptr)) == INVALID_HANDLE_VALUE) {

@@ -42,7 +42,7 @@ void close_log(int fd) {
   close(fd);
 }
 
-// systemd says by this variable which file is its journal.
+// systemd identifies the journal's stream in an environment variable.
 bool stderr_is_system_log() {
   const char* const journal = getenv("JOURNAL_STREAM");
   if (journal == nullptr) return false;

@@ -13,7 +13,7 @@ void open_standard_streams();
 std::string program_name(std::string_view path);
 // Raises the limit of open files to the hard limit.
 void raise_descriptor_limit();
-// A write to a pipe without a reader fails, and does not end the process.
+// Makes a write to a pipe without a reader fail instead of ending the process.
 void ignore_broken_pipes();
 // Sets how much free memory malloc keeps. `memory_limit`: bytes; 0: none.
 void tune_allocator(uint64_t memory_limit);

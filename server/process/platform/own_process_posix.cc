@@ -28,7 +28,7 @@ std::string program_name(std::string_view path) {
   return std::string(path.substr(path.rfind('/') + 1));
 }
 
-// The hard limit of macOS is "unlimited", but it refuses more than a number of its own.
+// macOS reports an unlimited hard limit, but rejects values above an internal maximum.
 void raise_descriptor_limit() {
   rlimit limit;
   if (getrlimit(RLIMIT_NOFILE, &limit) != 0) return;

@@ -1,6 +1,6 @@
 // Finds processes by the name of their program or their service.
 #include <windows.h>
-// It needs the types of windows.h.
+// The next header needs the types of windows.h.
 #include <tlhelp32.h>
 
 #include "protocol/ascii.h"

@@ -47,7 +47,7 @@ class AnswerSocket {
     if (bind(fd_, address.get(), address.size) != 0) return errno;
     if (name.starts_with('\0')) return 0;
     path_ = name;
-    // The server may be another user than the command.
+    // The server may run as a different user than the command.
     return chmod(path_.c_str(), 0622) == 0 ? 0 : errno;
   }
 

@@ -15,7 +15,7 @@ constexpr DWORD kReopenLogControl = 128, kLameDuckControl = 129;
 // How long the manager should expect a start or a stop to take. The recovery of a large store can take minutes.
 constexpr DWORD kWaitHintMs = 300'000;
 
-// The callbacks of the manager have no argument for these.
+// These are global, because the service manager's callbacks take no context argument.
 const std::function<int()>* service_program = nullptr;
 SERVICE_STATUS_HANDLE service_handle = nullptr;
 int service_exit_status = EXIT_FAILURE;

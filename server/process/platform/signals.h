@@ -17,7 +17,7 @@ struct ReceivedSignal {
 
 // Blocks these signals, so that wait_for_signal() receives them. Call it before any thread starts.
 void hold_signals(std::initializer_list<Signal> signals);
-// Blocks until one of them arrives. One thread.
+// Blocks until one of the held signals arrives. Call it from one thread only.
 ReceivedSignal wait_for_signal();
 
 // Returns 0, or errno.

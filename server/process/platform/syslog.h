@@ -15,7 +15,7 @@ namespace pipit {
 // Windows has only the machine's own, which is its event log.
 Result<int> open_syslog(const std::string& address);
 
-// Of RFC 5424: 2 for LogLevel::fatal to 7 for LogLevel::debug.
+// Returns the RFC 5424 severity: from 2 for LogLevel::fatal to 7 for LogLevel::debug.
 constexpr int syslog_severity(LogLevel level) {
   constexpr int kSeverities[] = {2, 3, 4, 5, 7, 5};  // in the order of LogLevel
   return kSeverities[static_cast<size_t>(level)];

@@ -82,7 +82,7 @@ std::string syslog_line(int64_t when_ns, LogLevel level, std::string_view text, 
   const std::string origin =
       remote ? net::format_time(when_ns, net::Zone::utc, "%Y-%m-%dT%H:%M:%SZ ") + net::host_name()
              : net::format_time(when_ns, net::Zone::local, "%b %e %H:%M:%S");
-  // nats-server gives a facility to its own machine's syslog only.
+  // Like nats-server, sets a facility only for the local syslog.
   std::string line = "<" + std::to_string((remote ? 0 : LOG_DAEMON) | syslog_severity(level)) +
                      ">" + origin + " " + own_program_name() + "[" + std::to_string(getpid()) +
                      "]: ";

@@ -1,4 +1,4 @@
-// What the files for Windows share. Only this folder uses it.
+// Declarations that the Windows files of this folder share.
 #pragma once
 #include <string>
 #include <vector>
