@@ -10,8 +10,8 @@
 namespace pipit {
 namespace {
 
-constexpr size_t kV4Offset = 12;  // of its bytes in the mapped form
-constexpr unsigned kV4Bits = 96;  // that all of them have in common
+constexpr size_t kV4Offset = 12;  // of the IPv4 bytes in a mapped address
+constexpr unsigned kV4Bits = 96;  // the prefix length of mapped addresses
 
 // Some proxies add the port: "192.0.2.1:4711", "[2001:db8::1]:4711".
 std::string_view without_port(std::string_view text) {

@@ -36,7 +36,7 @@ struct IpBlock {
 // The host of every peer of a Unix socket, also in trusted_proxies.
 inline constexpr std::string_view kUnixPeer = "unix";
 
-// `host` is that of a PeerAddress.
+// `host` has the format of PeerAddress::host.
 inline bool is_loopback(std::string_view host) {
   return host.starts_with("127.") || host == "::1" || host.starts_with("::ffff:127.");
 }

@@ -44,7 +44,7 @@ std::string_view used_consumer_in(std::string_view subject, std::string_view end
   return without_tokens(subject, is_long ? 5 : 3);
 }
 
-// True if the permission for `permitted`, which ends with `tail`, would not hold for another consumer.
+// True if the permission for `permitted`, which ends with `tail`, covers only this consumer.
 bool is_granted_by_name(std::string_view permitted, std::string_view tail,
                         const PermissionSet& rights) {
   if (!permitted.ends_with(tail) || !rights.may_publish(permitted)) return false;
@@ -76,7 +76,7 @@ bool needs_permit(std::string_view subject) {
   // An acknowledgement may be a pull request, too.
   if (subject.starts_with("$JS.ACK.")) return true;
   const std::string_view endpoint = subject.starts_with("$JS.") ? api_endpoint_of(subject) : "";
-  // A direct get with a key in its subject is no batch.
+  // A direct get with a key in its subject cannot request a batch.
   return starts_with_any(endpoint,
                          {"CONSUMER.CREATE.", "CONSUMER.DURABLE.CREATE.", "CONSUMER.MSG.NEXT."}) ||
          (endpoint.starts_with("DIRECT.GET.") && proto::count_tokens(endpoint) == 3);

@@ -1,5 +1,5 @@
-// The requests to JetStream for which it has to know a user's `reply` list or rate: those that create, change or use a consumer,
-// name a subject to deliver to, read a batch, or are schedules. Pure.
+// Identifies the JetStream requests that need a user's `reply` list or rate: those that create,
+// change or use a consumer, name a delivery subject, read a batch, or create a schedule. Pure.
 #pragma once
 #include <cstdint>
 #include <string>
@@ -10,8 +10,8 @@
 
 namespace pipit {
 
-// The value of the header Pipit-Requester for a message on `subject`. Empty: it needs none.
-// `permitted` is the subject by which `rights` have judged the message; an import or a domain may have renamed it since.
+// Returns the Pipit-Requester value for a message on `subject`, or empty if it needs none. `permitted`
+// is the subject that `rights` were checked against; an import or a domain may have renamed it since.
 //
 // A user whose permissions name one consumer without a wildcard may pull from it and acknowledge, even if it is not the owner.
 // Requires: rights.bounds_replies().
@@ -22,8 +22,8 @@ bool needs_permit(std::string_view subject);
 // Whether these are the headers of a schedule that repeats, or copies a message after the Unix time `now_ns`. It needs the header
 // Pipit-Schedule-Permit.
 bool is_lasting_schedule(std::string_view headers, int64_t now_ns);
-// The value of the header `name` for a client that has a rate and no `reply` list. The client may pass on another user's
-// request, so the right in a permit of `headers` stays.
+// Returns the header `name` for a client with a rate limit and no `reply` list. The client may be
+// forwarding another user's request, so the permission in an existing permit is kept.
 std::string permit_of_rate(std::string_view headers, std::string_view name,
                            proto::Permit::Rate rate);
 

@@ -15,7 +15,7 @@ namespace {
 
 using RawAttribute = net::CertificateFields::Attribute;
 
-// By the DER content of their OIDs.
+// Attribute names, keyed by the DER content of their OIDs.
 constexpr std::array<std::pair<std::string_view, std::string_view>, 10> kShortNames = {{
     {"\x55\x04\x03", "CN"},
     {"\x55\x04\x05", "SERIALNUMBER"},

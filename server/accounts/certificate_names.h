@@ -31,7 +31,7 @@ struct CertificateNames {
   // it has any, and without them.
   std::vector<std::string> subject_texts;
 
-  // `der` is one certificate. Nothing if it is malformed.
+  // Parses one certificate. Returns nullopt if it is malformed.
   static std::optional<CertificateNames> read(std::string_view der);
 };
 

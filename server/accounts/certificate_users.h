@@ -1,5 +1,5 @@
-// CertificateUsers: which of the users a certificate names, where a `tls` block has `verify_and_map`.
-// Immutable, part of Settings.
+// CertificateUsers maps a client certificate to a configured user, for `verify_and_map`. It is an
+// immutable part of Settings.
 #pragma once
 #include <algorithm>
 #include <string>
@@ -16,7 +16,7 @@ namespace pipit {
 class CertificateUsers {
  public:
   CertificateUsers() = default;
-  // `mapped`: the open ways on which a certificate names one of `users`.
+  // `mapped`: the enabled connection types that map certificates to `users`.
   CertificateUsers(const std::vector<User>& users, std::vector<WayIn> mapped);
 
   // Tries the names in nats-server's order: e-mail addresses, DNS names, URIs, the subject as a
@@ -36,7 +36,7 @@ class CertificateUsers {
     std::string user;
   };
   std::vector<WayIn> mapped_;
-  // Users that are distinguished names, by their parts in any order.
+  // Users whose names are distinguished names, keyed by their sorted parts.
   std::unordered_map<std::string, std::vector<Named>> by_subject_;
 };
 

@@ -1,4 +1,4 @@
-// The accounts in which this server is one of several fronts: see LeafRemote::rooms and LeafnodeOptions::rooms. Pure.
+// Finds the accounts in which this is a front-end server: see LeafRemote::rooms and LeafnodeOptions::rooms. Pure.
 #pragma once
 #include <functional>
 #include <map>
@@ -12,7 +12,7 @@ enum class FrontRole : bool { front, hub };
 using FrontAccounts =
     std::map<std::string, FrontRole, std::less<>>;  // by name; "$G" is the global one
 
-// A hub is a front in each account that has history, presence or moderators.
+// A hub acts as a front-end server in each account that has history, presence or moderators.
 inline FrontAccounts front_accounts(const Options& options) {
   FrontAccounts accounts;
   const auto add = [&accounts](const std::string& name, FrontRole role) {

@@ -11,7 +11,7 @@ std::string intersection(std::string_view a, std::string_view b) {
   for (size_t i = 0; i < one.size() || i < other.size(); ++i) {
     const bool one_ends = i + 1 >= one.size() && one[one.size() - 1] == ">";
     const bool other_ends = i + 1 >= other.size() && other[other.size() - 1] == ">";
-    // One of them has no token left, and did not end in '>'.
+    // One pattern has run out of tokens without ending in '>'.
     if ((i >= one.size() && !one_ends) || (i >= other.size() && !other_ends)) return {};
     std::string_view token;
     if (one_ends && other_ends) {

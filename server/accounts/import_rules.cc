@@ -81,7 +81,7 @@ void ImportRules::set(std::shared_ptr<const AccountOptions> account) {
   node.services = std::vector<Edge>();
 }
 
-// Its importers have to be found if it comes back.
+// The list of importers is kept, because the account may be defined again.
 void ImportRules::forget(const std::string& account) {
   if (importers_of(account).empty())
     nodes_.erase(account);

@@ -24,7 +24,7 @@ class ImportRules {
   };
   using Activated = std::function<bool(const Activation&)>;
 
-  // The fault of an export; empty: none. `accounts`, unless null, lists all accounts.
+  // Returns the export's error, or an empty string. `accounts`, unless null, lists all accounts.
   static std::string fault_of(const StreamExport& given, std::string_view account,
                               const std::set<std::string_view>* accounts);
   static std::string fault_of(const ServiceExport& given, const AccountOptions& account,
@@ -34,7 +34,7 @@ class ImportRules {
   void set(std::shared_ptr<const AccountOptions> account);
   // Undoes set(). Call it for an account without imports.
   void forget(const std::string& account);
-  // The accounts that import from it or have tried to.
+  // The accounts that import from `exporter`, or have tried to.
   const std::set<std::string>& importers_of(const std::string& exporter) const;
   // Adds an import of `importer`, which set() has added. On failure, returns nullopt and sets
   // `fault`.
@@ -42,7 +42,7 @@ class ImportRules {
                                  std::string& fault);
   std::optional<ServiceRoute> add(const std::string& importer, const ServiceImport& given,
                                   std::string& fault);
-  // Without it no export that requires a token can be imported.
+  // Sets the activation check. Without one, exports that require a token cannot be imported.
   void check_tokens_by(Activated activated) { activated_ = std::move(activated); }
 
  private:

@@ -19,7 +19,7 @@ namespace pipit {
 namespace {
 
 constexpr std::array<std::string_view, 4> kBcryptPrefixes = {"$2a$", "$2b$", "$2x$", "$2y$"};
-// Of crypt(3), htpasswd, LDAP, and the usual libraries and plugins for passwords.
+// The hash prefixes of crypt(3), htpasswd, LDAP, and common password libraries and plugins.
 constexpr std::array<std::string_view, 16> kUnsupportedHashPrefixes = {
     "$1$",    "$5$",     "$6$",      "$7$",     "$y$",     "$gy$",       "$md5", "$sha1$",
     "$apr1$", "$argon2", "$scrypt$", "$pbkdf2", "PBKDF2$", "pbkdf2_sha", "{SHA", "{SSHA"};

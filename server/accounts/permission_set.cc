@@ -14,7 +14,7 @@
 namespace pipit {
 namespace {
 
-// "subject queue" -> both; else the queue is empty.
+// Splits "subject queue". The queue is empty if the rule has none.
 std::pair<std::string_view, std::string_view> split_rule(std::string_view pattern) {
   const std::string_view text = proto::trimmed(pattern);
   const size_t blank = text.find_first_of(proto::kWhitespace);
@@ -217,7 +217,7 @@ void PermissionSet::charge_to(std::shared_ptr<MemoryOwner> keeper, size_t more) 
        {&publish_allow_, &publish_deny_, &subscribe_allow_, &subscribe_deny_})
     bytes += rules->bytes();
   if (replies_ != nullptr) bytes += heap_bytes(sizeof *replies_) + replies_->bytes();
-  bytes += bytes / 8;  // the holes that building it leaves in the heap
+  bytes += bytes / 8;  // an estimate of heap fragmentation
   charge_ = MemoryCharge(std::move(keeper), MemoryKind::connections, 0);
   charge_.set(bytes);
   unowned_bytes_.store(bytes, std::memory_order_relaxed);

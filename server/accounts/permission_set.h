@@ -40,7 +40,7 @@ class SubjectRules {
   size_t bytes() const;
 
  private:
-  static constexpr uint32_t kNone = 0;  // the root is nobody's child
+  static constexpr uint32_t kNone = 0;  // the root is never a child
   struct End {                          // of patterns
     bool plain = false;
     std::unique_ptr<std::vector<std::string>> queues;
@@ -68,7 +68,7 @@ class PermissionSet : public std::enable_shared_from_this<PermissionSet> {
   // The `allow` lists match as the filters of MQTT do: see SubjectRules.
   explicit PermissionSet(const Permissions& permissions, bool filters = false);
 
-  // A random number, never 0: no other set has had it.
+  // A random identifier that is unique among all sets, and never 0.
   uint64_t number() const { return number_; }
 
   // `subject` is a literal: a wildcard in it is plain text.
@@ -96,19 +96,19 @@ class PermissionSet : public std::enable_shared_from_this<PermissionSet> {
 
   // Returns the original permissions, possibly in another order.
   Permissions permissions() const;
-  // Whether a rule has "{{". Here that is text: see PermissionSets::for_client().
+  // True if a rule contains "{{". Only PermissionSets::for_client() expands such templates.
   bool has_templates() const { return has_templates_; }
 
-  // Responses allowed to one request; 0: they need the right to publish, negative: no limit.
+  // Replies allowed per request. 0: replies need publish permission; negative: no limit.
   int64_t max_responses() const { return max_responses_; }
   int64_t responses_expire_ns() const { return responses_expire_ns_; }
 
   // Call it before sharing the set. Charges its memory, plus `more` bytes, to `keeper` until a
   // login takes over the charge.
   void charge_to(std::shared_ptr<MemoryOwner> keeper, size_t more);
-  // [any thread] What offer_owner() would move now.
+  // [any thread] The bytes that offer_owner() would charge to a new owner.
   size_t unowned_bytes() const { return unowned_bytes_.load(std::memory_order_relaxed); }
-  // [any thread] The first owner that is offered pays for it, and all others share it for free.
+  // [any thread] Charges the set's memory to the first owner offered; later owners pay nothing.
   void offer_owner(const std::shared_ptr<MemoryOwner>& owner) const;
 
  private:

@@ -15,7 +15,7 @@ namespace {
 constexpr std::string_view kTemplateOpen = "{{", kTemplateClose = "}}";
 // The only subject of a `reply` list that allows nothing. No message reaches a subscriber there.
 constexpr std::string_view kNoReply = "$PIPIT.NONE";
-// The value in `deny` of a name that fits no token.
+// In `deny`, this replaces a name that cannot be a subject token.
 constexpr std::string_view kAnyValue = ">";
 
 std::string as_text(std::string_view call) {
@@ -28,7 +28,7 @@ std::string all_from_last_token(std::string_view before) {
   return std::string(before.substr(0, end == before.npos ? 0 : end + 1)) + ">";
 }
 
-// A rule for each combination of values.
+// Returns one rule for each combination of template values.
 Result<std::vector<std::string>> expand_rule(const std::string& rule, bool in_deny,
                                              const TemplateCall& call) {
   std::vector<TemplatePart> parts;
@@ -100,7 +100,7 @@ std::string split_template(std::string_view text, std::vector<TemplatePart>& par
 
 bool fits_token(std::string_view value) {
   constexpr std::string_view kReplacement =
-      "\xEF\xBF\xBD";  // stands for any bytes that were no UTF-8
+      "\xEF\xBF\xBD";  // replaces invalid UTF-8
   return !value.empty() && value.find(kReplacement) == value.npos &&
          std::ranges::none_of(value, [](char c) {
            return c == '.' || c == '*' || c == '>' || static_cast<unsigned char>(c) <= ' ' ||
@@ -119,7 +119,7 @@ bool becomes_reserved(std::string_view rule, std::string_view filled) {
          token == "_GR_";
 }
 
-// Slash and '%' are the escapes of tokens: with them, one name could be written like another.
+// Slash and '%' are escape characters in tokens, so they would let one name imitate another.
 std::optional<std::vector<std::string>> ClientNames::values(std::string_view call,
                                                             bool in_deny) const {
   if (call != "name()" && call != "client_id()") return std::nullopt;

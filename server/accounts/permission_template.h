@@ -29,7 +29,7 @@ std::string split_template(std::string_view text, std::vector<TemplatePart>& par
 // True if the value fits into one subject token and is not a wildcard.
 bool fits_token(std::string_view value);
 
-// Whether the values in `filled` have made the first token of `rule` one of the server's own ("$JS") or of inboxes.
+// True if expanding `rule` to `filled` made its first token a server prefix ("$JS") or an inbox.
 bool becomes_reserved(std::string_view rule, std::string_view filled);
 
 // The filled rules of one `allow` or `reply` list. A wide rule is a template that begins with a wildcard: "*.{{name()}}.>" would
@@ -48,13 +48,13 @@ class WideRules {
   std::vector<std::string> wide_, others_;
 };
 
-// What {{name()}} and {{client_id()}} stand for.
+// The values of {{name()}} and {{client_id()}}.
 struct ClientNames {
   std::string_view user;
   std::string_view client_id;  // of MQTT; other clients have none
 
-  // Nothing if `call` is neither. Else the name as MQTT writes it in a token, or no value if it is empty, begins with '$',
-  // or has a wildcard, a slash, a '%' or a control character. In `deny` such a name is ">", which stands for all values.
+  // Returns nullopt for other calls. Otherwise returns the name escaped as MQTT does, or no value if it is empty, begins with
+  // '$', or has a wildcard, slash, '%' or control character. In `deny` such a name becomes ">", which matches everything.
   std::optional<std::vector<std::string>> values(std::string_view call, bool in_deny = false) const;
 };
 

@@ -1,5 +1,5 @@
-// Permits: the present rights of all connected clients whose permissions have a `reply` list, by user. It issues their
-// permits (protocol/permit.h), and checks them for JetStream.
+// Permits tracks the current permissions of all connected clients with a `reply` list, by user. It
+// issues their permits (protocol/permit.h), and checks them for JetStream.
 //
 // A permit is valid while at least one connection of its user has the permission. A logout, a ban,
 // an expired token or a reload can invalidate it, and it becomes valid again when the user
@@ -42,7 +42,7 @@ class Permits {
   void set_rate(Client client, proto::Permit::Rate rate);
   void remove(Client client);
 
-  // The text of the permit for a request on `subject`. For a client that was not added, it never holds.
+  // Returns the permit for a request on `subject`. It is never valid for a client that was not added.
   std::string issue(Client client, std::string_view subject, proto::Permit::Rate rate) const;
   // `source`: a subject that the user has to be allowed to read; empty: none.
   Verdict check(const proto::Permit& permit, std::string_view source = {}) const;
@@ -50,13 +50,13 @@ class Permits {
   // The test that check() applies to each connection's permissions.
   static bool allows(const PermissionSet& rights, const proto::Permit& permit,
                      std::string_view source);
-  // Permit::user, and the identity in it.
+  // These two build Permit::user, and extract the identity from it.
   static std::string user_of(std::string_view account, std::string_view identity);
   static std::string_view identity_in(std::string_view user);
-  // For a message from a leaf link. True: a consumer delivers it by a permit whose user is connected here without the right.
-  // An absent user may be a client of a further server.
+  // For a consumer's delivery from a leaf link. True if the permit's user is connected here but
+  // lacks the permission. A user that is not connected here may be a client of another server.
   bool withholds(const proto::Message& message) const;
-  // The present rate of the payer, or that of the permit if the payer is absent.
+  // The current rate limit of the permit's user, or the permit's own rate if that user is offline.
   proto::Permit::Rate rate_of(const proto::Permit& permit) const;
 
  private:

@@ -8,7 +8,7 @@
 namespace pipit {
 namespace {
 
-// An answer to such a subject would be a request to JetStream with the rights of the client that answers.
+// A reply to such a subject would be a JetStream request with the replying client's permissions.
 bool is_jetstream_request(std::string_view subject) {
   constexpr std::string_view kPrefix = "$JS.";
   if (!subject.starts_with(kPrefix)) return false;

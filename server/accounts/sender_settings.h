@@ -1,4 +1,4 @@
-// Where Options turn on the header Pipit-User: for which ports, and in which accounts. Pure.
+// Finds the ports and accounts for which Options enable the header Pipit-User. Pure.
 #pragma once
 #include <string>
 #include <vector>

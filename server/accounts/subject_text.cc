@@ -58,10 +58,10 @@ void append_hex_byte(std::string& out, size_t byte) {
 // In bytes, because dotted_numbers() takes quadratic time. An OID with a UUID has 20.
 constexpr size_t kLongestOid = 64;
 
-// The numbers have seven bits in each byte, and may exceed 64 bits. The first one stands for two.
+// Decodes an OID: base-128 numbers that may exceed 64 bits. The first number encodes two components.
 std::string dotted_numbers(std::string_view oid) {
   std::string out;
-  std::string digits = "0";  // of the number at hand, the lowest first
+  std::string digits = "0";  // the current number, least significant first
   for (const char c : oid) {
     unsigned carry = static_cast<uint8_t>(c) & 0x7fU;
     for (size_t i = 0; i < digits.size() || carry != 0; ++i, carry /= 10) {

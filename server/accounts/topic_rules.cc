@@ -53,7 +53,7 @@ bool is_wildcard_filter(std::string_view rule) {
          proto::mqtt::is_valid_filter(bare.text()) && !proto::mqtt::is_valid_topic(bare.text());
 }
 
-// Whether a '/' is none of the escapes in protocol/mqtt/topics.h.
+// True if the rule has a '/' that is not an escape from protocol/mqtt/topics.h.
 bool has_plain_slash(std::string_view rule) {
   const std::string text = "." + std::string(rule) + ".";
   for (size_t at = 0; (at = text.find('/', at)) != std::string::npos; at += 2) {

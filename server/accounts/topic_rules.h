@@ -9,7 +9,7 @@
 
 namespace pipit {
 
-// The subjects that a topic filter matches: "a/#" gives "a" and "a.>". Templates stay as they are. Empty: it is no filter.
+// The subjects that a topic filter matches: "a/#" gives "a" and "a.>". Keeps templates. Empty: the filter is invalid.
 std::vector<std::string> subjects_of_filter(std::string_view filter);
 
 // For Protocol::mqtt, adds to each `deny` list the subjects of its rules that have a '/' and a whole level '+' or '#'. Call it
@@ -20,7 +20,7 @@ inline Permissions with_topic_rules(Permissions permissions, Protocol protocol) 
   return permissions;
 }
 
-// A sentence that names the subjects which `rule` seems to mean. Empty: it does not look like a topic.
+// Returns a warning that suggests subjects for `rule`, or empty if it does not look like a topic.
 std::string topic_rule_warning(std::string_view rule, bool in_deny);
 
 }  // namespace pipit

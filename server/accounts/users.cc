@@ -27,7 +27,7 @@ Users::Users(const std::vector<User>& users) : users_(users.data()) {
   }
 }
 
-// Where the user of this name is, or would be.
+// The hash table slot that holds this user, or the free slot where it belongs.
 size_t Users::slot_of(std::string_view name) const {
   const size_t mask = places_.size() - 1;
   size_t slot = std::hash<std::string_view>()(name) & mask;

@@ -86,7 +86,7 @@ std::vector<WayIn> open_ways(const Options& options) {
 }
 
 bool may_decide(const Options& options, WayIn way, AuthMethod method) {
-  // The program's own clients have their passwords checked by the thread that connects.
+  // The connecting thread checks the passwords of in-process clients itself.
   if (way.transport == Transport::in_process) return method == AuthMethod::openid;
   return !has_leaf_users(options, way) || method == AuthMethod::proxy ||
          method == AuthMethod::nkey || method == AuthMethod::password;

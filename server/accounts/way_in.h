@@ -23,7 +23,7 @@ struct WayIn {
   uint16_t listener = kUsualPort;  // an index in Options::listeners, or one of the two constants
 
   bool is_further_listener() const { return listener < kMonitorPort; }
-  // The way of a client that speaks `other` on the same port.
+  // The WayIn of a client that uses the protocol `other` on the same port.
   WayIn with(Protocol other) const { return {other, transport, listener}; }
   bool operator==(const WayIn&) const = default;
 };
@@ -79,9 +79,9 @@ std::vector<WayIn> open_ways(const Options& options);
 inline bool has_leaf_users(const Options& options, WayIn way) {
   return way.protocol == Protocol::leaf && !options.leafnodes.users.empty();
 }
-// Whether this kind of login may decide about a client that comes this way.
+// Whether this authentication method applies to a client that connects by `way`.
 bool may_decide(const Options& options, WayIn way, AuthMethod method);
-// The block of logins. Its users are always those of Options::authorization.
+// The `authorization` block for `way`. Users always come from Options::authorization.
 const Authorization& authorization_of(const Options& options, WayIn way);
 // The user for clients without credentials; empty: there is none. A further listener inherits none.
 std::string_view no_auth_user_of(const Options& options, WayIn way);
@@ -92,7 +92,7 @@ const TlsOptions& tls_of(const Options& options, WayIn way);
 bool maps_certificates(const Options& options, WayIn way);
 // The listener's `mqtt_login` for an MQTT client; null for all other ways.
 const MqttLogin* mqtt_login_of(const Options& options, WayIn way);
-// Its `name`; `off` for all other ways.
+// The `name` of the listener's `mqtt_login`; `off` for other connection types.
 MqttLogin::Name mqtt_name_of(const Options& options, WayIn way);
 inline bool is_from_certificate(MqttLogin::Name name) {
   return name == MqttLogin::Name::common_name || name == MqttLogin::Name::subject;

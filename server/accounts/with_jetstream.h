@@ -1,4 +1,4 @@
-// Which accounts have JetStream, by whatever configures them.
+// Finds the accounts that have JetStream enabled.
 #pragma once
 #include <set>
 #include <string>

@@ -146,7 +146,7 @@ void AbuseGuard::forget_rates(int64_t now_ns) {
     users_memory_.remove(bytes_of(entry));
     return true;
   });
-  // The other half of the room is for those that are added until the next sweep.
+  // The other half of the memory is for users that are added before the next sweep.
   constexpr uint64_t kLeastGrowth = 64 * 1024;
   sweep_at_bytes_ =
       users_memory_.bytes() +

@@ -56,7 +56,7 @@ class RateBucket {
 
  private:
   static int64_t charge(std::atomic<int64_t>& full_at, int64_t cost_ns, int64_t now_ns);
-  // When each will be full again.
+  // The times at which the message and byte allowances will be full again.
   std::atomic<int64_t> messages_ns_{0}, bytes_ns_{0};
 };
 
@@ -69,7 +69,7 @@ class AbuseGuard {
   // limit.
   static constexpr size_t kMaxIdleRateBytes = size_t{8} << 20;
 
-  // `ledger` outlives it.
+  // `ledger` must outlive the guard.
   explicit AbuseGuard(MemoryLedger& ledger);
 
   // Counts a connection, and returns the network's new total. Call leave() when it closes.
@@ -94,7 +94,7 @@ class AbuseGuard {
   // it is too early for another line.
   uint64_t count(Limit limit, int64_t now_ns);
   uint64_t counted(Limit limit) const { return met(limit).total.load(std::memory_order_relaxed); }
-  size_t addresses() const;  // remembered
+  size_t addresses() const;  // the number of tracked addresses
 
   // Records that this address sent an untrusted X-Forwarded-For header, so it may be an undeclared
   // proxy. Does nothing unless enter() has counted the connection.

@@ -34,7 +34,7 @@ class HistoryAllowance {
   void count(const RateLimits& limits, const HistoryRange& range, size_t messages, size_t bytes,
              int64_t now_ns);
 
-  // False: it remembers nothing that matters any more.
+  // False if the state has expired, so the object can be discarded.
   bool is_in_use(int64_t now_ns) const { return now_ns < ends_ns_ || now_ns < full_at_ns_; }
   size_t heap_bytes() const { return sent_.capacity() * sizeof(HistoryRange); }
 

@@ -43,8 +43,8 @@ struct Broker;
 class Mailbox;
 struct Settings;
 
-// The credentials of a client, and its address. Immutable once it is judged. It contains secrets, so it
-// is kept no longer than the decision takes, and never logged.
+// A client's credentials and address. Immutable during authentication. It contains secrets, so it
+// is kept only until the decision, and is never logged.
 struct LoginRequest {
   // The fields of CONNECT. A WebSocket's cookies fill in missing credentials.
   proto::Connect connect;
@@ -72,7 +72,7 @@ struct LoginRequest {
   }
 };
 
-// For {{client_id()}}. `name` is that of CONNECT, which identifies only a client of MQTT.
+// The value of {{client_id()}}. CONNECT's `name` is a client id only for MQTT clients.
 inline std::string_view client_id_of(WayIn way, std::string_view name) {
   return way.protocol == Protocol::mqtt ? name : std::string_view();
 }
@@ -123,7 +123,7 @@ struct AuthResult {
   // For `denied`: the attempt counts towards max_failed_logins_per_minute. False if it cannot be a
   // guess, as with an expired token.
   bool guess = true;
-  std::string callout_account = {};  // where a service was asked; empty: none was
+  std::string callout_account = {};  // the callout service's account; empty: no callout
   // For `denied`: the cause that a web page may learn, or empty. It contains no expected claim
   // value.
   std::string notice = {};
@@ -134,7 +134,7 @@ class LoginAnswers {
  public:
   // [any thread] Runs `task` on the reactor, unless the server has stopped.
   void post(Mailbox& reactor, std::function<void()> task);
-  // [any thread] Nothing is posted after it.
+  // [any thread] Makes later calls of post() do nothing.
   void close();
 
  private:

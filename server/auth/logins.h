@@ -29,7 +29,7 @@ class Logins {
   ~Logins();
   static Logins& of(const Broker& broker) { return *broker.logins; }
 
-  // [before the reactors run] Adds the ways to log in that a part brings.
+  // [before the reactors run] Adds the authenticators of an optional part.
   void add(Authenticators more);
 
   // Tries the authenticators that apply to `request`, in order from `first`, until one handles it.

@@ -26,7 +26,7 @@ std::shared_ptr<const PermissionSet> rights_of_name(const Settings& now, const M
                                                     const std::string& name) {
   const auto listed = login.users.find(name);
   Permissions rules = listed == login.users.end() ? login.default_permissions : listed->second;
-  // The default permissions stand for Mosquitto's patterns, which give a name with a wildcard nothing.
+  // Default permissions emulate Mosquitto's patterns, which deny everything to a name with a wildcard.
   if (listed == login.users.end() && rules != Permissions() &&
       name.find_first_of("+#") != std::string::npos)
     rules.publish.deny = rules.subscribe.deny = {">"};

@@ -13,7 +13,7 @@ namespace pipit {
 // The permissions that `login` gives to a name, with unexpanded templates. Null: everything is allowed.
 std::shared_ptr<const PermissionSet> rights_of_name(const Settings& now, const MqttLogin& login,
                                                     const std::string& name);
-// True if the other authenticators would give an anonymous client all permissions, although no key says so.
+// True if the other authenticators would implicitly give an anonymous client all permissions.
 bool is_open_to_all(const Settings& now, WayIn way);
 
 class MqttLoginAuthenticator final : public Authenticator {

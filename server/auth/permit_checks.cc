@@ -12,7 +12,7 @@
 namespace pipit {
 namespace {
 
-// Repeats have a bucket of their own, so that they delay no acknowledgement. No name of an account begins with a line end.
+// Repeats have their own bucket, so that they do not delay acknowledgements. No account name begins with a newline.
 std::string key_of_payer(const proto::Permit& permit) { return "\nrepeats " + permit.rate.payer; }
 
 RateLimits limits_of_payer(const Broker& broker, const proto::Permit& permit) {

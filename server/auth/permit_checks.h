@@ -19,7 +19,7 @@ bool may_run_schedule(const Broker& broker, const proto::Permit& permit, std::st
 // These two count one message for the permit's payer, and return the nanoseconds that the next such message has to wait.
 // A redelivery, or what a schedule sends:
 int64_t charge_repeat(const Broker& broker, const proto::Permit& permit, size_t bytes);
-// A stored message, which is the last of `range`. See HistoryAllowance.
+// Charges for a stored message, which is the last of `range`. See HistoryAllowance.
 int64_t charge_history(const Broker& broker, const proto::Permit& permit, const HistoryRange& range,
                        size_t bytes);
 

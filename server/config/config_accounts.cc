@@ -241,7 +241,7 @@ void AccountsReader::jetstream(const ConfigValue& v, AccountOptions& out) {
   }
   if (v.type != Type::map && asks_for_nothing(v)) return;
   set(js.enabled, true, v.at);
-  // For programs that know of one account only.
+  // Supports programs that know only one JetStream account.
   std::string& first = origins_.options.jetstream.account;
   if (first.empty()) set(first, out.name, v.at);
 }

@@ -21,11 +21,11 @@ namespace {
 
 struct KeyAdvice {
   std::string_view block;  // where the mistake is made; "*": anywhere
-  std::string_view keys;   // with blanks between them
+  std::string_view keys;   // separated by spaces
   std::string_view advice;
 };
 
-// The first row that fits counts.
+// The first matching row applies.
 constexpr auto kUnknownKeys = std::to_array<KeyAdvice>({
     {"listeners", "port host", R"(write listen: "HOST:PORT")"},
     {"users", "account", "list the user in `accounts { NAME { users: [...] } }`"},

@@ -200,7 +200,7 @@ void AuthorizationReader::permissions(const ConfigValue& v, Permissions& out) {
   walk(v, permissions_table_, {}, "permissions");
 }
 
-// A subject, a list of them, or a map with both sides.
+// Accepts a subject, a list of subjects, or a map with `allow` and `deny`.
 void AuthorizationReader::subjects(const ConfigValue& v, SubjectPermissions& out, bool with_queue) {
   if (v.type != Type::map) return rules(v, out.allow, with_queue);
   const auto into = [&](std::vector<std::string>& list) {
@@ -236,7 +236,7 @@ void AuthorizationReader::responses(const ConfigValue& v, Permissions& out) {
     return;
   }
   if (!expect(v, Type::map)) return;
-  // As nats-server has it, 0 is the default.
+  // As in nats-server, 0 selects the default.
   const auto max = [this, &out](const ConfigValue& value) {
     if (!expect(value, Type::integer) || value.integer == 0) return;
     set(out.max_responses, std::max<int64_t>(value.integer, -1), value.at);

@@ -8,9 +8,9 @@
 
 namespace pipit {
 
-// Empty: there is no place for bans.
+// The path of the ban file. Empty: none is configured.
 std::string bans_file_of(const Options& options);
-// Why no client of `account` can have this identity; empty: one can.
+// Returns why `identity` is impossible in `account`, or an empty string.
 std::string fault_of_identity(const Options& options, std::string_view account,
                               std::string_view identity);
 void validate_moderators(const Options& options, ConfigFaults& faults);

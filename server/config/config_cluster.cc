@@ -18,7 +18,7 @@ class ClusterReader : private ConfigReader {
     std::vector<std::string> routes;
     std::string host;
     int port = 0;
-    // Without another server these have no meaning.
+    // These keys have no effect on a single server.
     const Handler ignored = [](const ConfigValue&) {};
     Table table = {{"name", [this](const ConfigValue& value) { name(value); }},
                    {"routes",

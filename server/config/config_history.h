@@ -1,4 +1,4 @@
-// Checks the streams that `history` opens.
+// Validates the streams that `history` lists.
 #pragma once
 #include "server/config/config_reader.h"
 

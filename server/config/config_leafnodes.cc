@@ -173,7 +173,7 @@ class LeafnodesReader : private ConfigReader {
         {"dial_timeout", quoted_duration(out.dial_timeout_ns)},
         {"compression", compression(out.compression)},
         {"outbox", [this, &out](const ConfigValue& value) { outbox(value, out.outbox); }},
-        // Of clusters, and of servers that have leaf nodes of their own.
+        // These keys matter only for clusters, and for servers with their own leaf nodes.
         {"jetstream_cluster_migrate", no_effect},
         {"js_cluster_migrate", no_effect},
         {"isolate_leafnode_interest", boolean(out.isolate)},

@@ -14,7 +14,7 @@ inline constexpr size_t kMaxListeners = 128;
 
 // True if clients of this protocol can connect: its usual port is on, or a listener names it.
 bool serves(const Options& options, ListenerOptions::Protocol protocol);
-// The word that a configuration uses for it, such as "mqtt".
+// The protocol's name in a configuration, such as "mqtt".
 std::string_view protocol_name(ListenerOptions::Protocol protocol);
 
 void read_listeners(const ConfigValue& v, ConfigOrigins& origins, ConfigFaults& faults);

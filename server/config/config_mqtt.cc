@@ -30,7 +30,7 @@ class MqttReader : private ConfigReader {
       read_tls(value, true, o_.tls, origins_, faults_);
       o_.tls.handshake_first = TlsOptions().handshake_first;
     };
-    // A server that is no member of a cluster has one copy of each stream.
+    // A standalone server keeps one copy of each stream.
     const Handler replicas = integer(o_.stream_replicas, 0, 5);
     const Handler ignored = [this](const ConfigValue& value) {
       faults_.notices.push_back(value.at.error("consumer_replicas has no effect"));

@@ -76,7 +76,7 @@ class MqttLoginReader : private ConfigReader {
   MqttLogin& o_;
 };
 
-// Empty: there is none.
+// Returns the error in `login`, or an empty string.
 std::string fault_of_login(const Options& options, const MqttLogin& login, const TlsOptions& tls) {
   using Name = MqttLogin::Name;
   if (options.operators.enabled() || options.auth_callout.enabled() || options.on_login != nullptr)

@@ -9,11 +9,11 @@ namespace pipit {
 struct ConfigFaults;
 struct ConfigValue;
 
-// `out` lies in the options of `origins`.
+// `out` is part of the options of `origins`.
 void read_mqtt_login(const ConfigValue& v, MqttLogin& out, ConfigOrigins& origins,
                      ConfigFaults& faults);
 void validate_mqtt_logins(const Options& options, ConfigFaults& faults);
-// The word that a configuration uses for it, such as "unchecked".
+// The value's name in a configuration, such as "unchecked".
 std::string_view word_of(MqttLogin::Name name);
 
 }  // namespace pipit

@@ -19,7 +19,7 @@ std::vector<const std::string*> configured_passwords(const Options& options) {
   return fields;
 }
 
-// Only the first of each, because finding the position of a field walks over all users.
+// Reports only the first problem of each kind, because finding a field's position scans all users.
 void validate_passwords(const Options& options, ConfigFaults& faults) {
   const std::string* first_unsupported = nullptr;
   size_t unsupported = 0;

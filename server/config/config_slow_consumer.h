@@ -11,9 +11,9 @@ namespace pipit {
 // An action for all subjects, or a map from subjects to actions.
 void read_slow_consumer(const ConfigValue& v, std::vector<SlowConsumerRule>& out,
                         ConfigOrigins& origins, ConfigFaults& faults);
-// What is wrong with the rules; empty: nothing.
+// Returns the error in the rules, or an empty string.
 std::string fault_of_slow_consumer(const std::vector<SlowConsumerRule>& rules);
-// Finds faults in rules that a program has set.
+// Validates the rules that an embedding program has set.
 void validate_slow_consumer(const Options& options, ConfigFaults& faults);
 
 }  // namespace pipit

@@ -14,7 +14,7 @@ inline constexpr std::string_view kUncompressedLevel = "s2_uncompressed";
 
 // `name` is in lower case, and any of those that nats-server takes in a configuration.
 std::optional<LeafCompression::Mode> parse_compression_mode(std::string_view name);
-// As in an INFO. A static text.
+// The mode's name in an INFO, as a static string.
 std::string_view name_of(LeafCompression::Mode mode);
 // Validates LeafCompression::rtt_thresholds_ns. Returns an error text, or an empty string.
 std::string_view fault_of_thresholds(std::span<const int64_t> thresholds_ns);

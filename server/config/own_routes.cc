@@ -14,7 +14,7 @@ namespace {
 bool is_in_loopback_net(const std::string& ip) { return ip.size() == 4 && ip[0] == 127; }
 
 bool is_this_machine(const std::string& host) {
-  // In a container it may be long until the name can be looked up.
+  // In a container, the host's own name may not resolve until long after startup.
   if (host == net::host_name()) return true;
   std::string fault;
   const web::Addresses found =

@@ -20,7 +20,7 @@ namespace {
 // A field that a running server cannot change.
 struct RefusedField {
   std::string path;  // as in "websocket.port"
-  const void* now;   // null: it lies in a list
+  const void* now;   // null: the field is inside a list
   const std::type_info* type;
 };
 
@@ -77,7 +77,7 @@ const ConfigPosition* own_position(const Options& options, const void* field,
   return read != nullptr && read->at.file != nullptr ? &read->at : nullptr;
 }
 
-// The field of a block that errors about the block name.
+// The field whose position is reported in errors about the whole block.
 template <class T>
 const auto& spokesman(const T& field) {
   return field;

@@ -28,7 +28,7 @@ unsigned checksum(std::span<const unsigned char> bytes) {
   return crc;
 }
 
-// `raw` with room for the checksum in its last two bytes.
+// Encodes `raw`, whose last two bytes are reserved for the checksum.
 std::string write_text(std::span<unsigned char> raw) {
   const unsigned crc = checksum(raw.first(raw.size() - 2));
   raw[raw.size() - 2] = static_cast<unsigned char>(crc & 0xffU);

@@ -23,7 +23,7 @@ class AddressSlot {
   ~AddressSlot() { leave(); }
 
   bool counted() const { return guard_ != nullptr; }
-  // Does nothing if the slot is counted already, no limit is set, or `host` is a trusted proxy or no IP address.
+  // Does nothing if the slot is already counted, no limit is set, or `host` is a trusted proxy or not an IP address.
   void enter(Reactor& reactor, std::string_view host);
   // Counts the client that a trusted proxy at `socket_host` names in `request`. Returns PeerInfo::forwarded_for.
   std::string enter_forwarded(Reactor& reactor, const std::string& socket_host,
@@ -35,7 +35,7 @@ class AddressSlot {
   // True if so many logins of the address have failed that the next one has to wait.
   bool is_blocked(const Reactor& reactor) const;
   void count_failed_login(const Reactor& reactor) const;
-  // Counts that the client has met `limit`. Returns the line for the log; empty: one was logged a moment ago.
+  // Records that the client reached `limit`. Returns a log line, or empty if one was logged recently.
   std::string count_limit(Reactor& reactor, AbuseGuard::Limit limit) const;
 
  private:

@@ -201,7 +201,7 @@ bool Admission::has_default_user() const {
   return client_.way_ != kPageClient && !settings().no_auth_user(client_.way_).empty();
 }
 
-// The live page needs a real user wherever the server has any.
+// The monitoring page requires a named user if the server has authentication.
 bool Admission::lacks_name() const {
   return client_.way_ == kPageClient && unnamed_ && settings().login_required(kPageClient);
 }
@@ -290,7 +290,7 @@ void Admission::log_in(proto::Connect&& connect, bool connected) {
 LoginDecision Admission::new_decision(const RequestRef& request) {
   Reactor& home = reactor();
   const Logins& logins = Logins::of(home.broker());
-  // `home` may be gone once `answers` are closed.
+  // The reactor may be destroyed once `answers` is closed.
   return LoginDecision([&home, origin = client_.origin(), request,
                         version = settings().login_version,
                         answers = logins.answers](const AuthResult& result) {
@@ -337,7 +337,7 @@ void Admission::finish_login(const LoginRequest& request, AuthResult result) {
     behind->proxy = std::move(result.proxy);
     return authenticate(behind);
   }
-  // A reload may have come in between.
+  // A reload may have removed the proxy's key in the meantime.
   if (result.kind == Kind::proxy_not_trusted || !settings().trusts_proxy(request.proxy))
     return deny(kProxyNotTrusted, CloseReason::proxy_not_trusted);
   const bool lacks_proxy = result.grant.proxy_required && request.proxy.empty();
@@ -373,7 +373,7 @@ void Admission::finish_login(const LoginRequest& request, AuthResult result) {
   if (renews && client_.subscriptions_.exceeds_limit())
     return client_.reject(CloseReason::max_subscriptions, proto::err::kMaxSubscriptions);
   client_.on_logged_in(request.connected);
-  check_proof();  // it may have changed while the answer was on its way
+  check_proof();  // the proof may have changed during authentication
   client_.pauses().resume(Pause::login);
 }
 
@@ -460,7 +460,7 @@ bool Admission::enter() {
 
 // ---- Expiry.
 
-// Logins end by the system's clock, which may be set at any time. 0: never.
+// Logins expire by the system clock, which may be set at any time. 0: never.
 void Admission::set_expiry(int64_t unix_ns) {
   client_.edit_details().expires_ns = unix_ns;
   if (unix_ns == 0) return reactor().timers().cancel(*this);

@@ -89,7 +89,7 @@ class Admission final : private net::Timer {
   [[nodiscard]] bool pace(size_t size, bool is_complete);
   // Charges what pace() or book() could not know. The next operation waits for it.
   void charge(size_t messages, size_t bytes);
-  // For JetStream, which counts what it repeats for the client.
+  // The rate limit that JetStream applies to redeliveries and schedules of this client.
   proto::Permit::Rate rate() const;
   // True if an operation would have to wait for more than ten seconds.
   bool is_far_in_debt();
@@ -101,7 +101,7 @@ class Admission final : private net::Timer {
   void on_reload(const Settings& before);
   void on_account_changed();
   void on_clock_step();
-  // Closes the client, because its login does not hold after a reload. `why` is for the log only.
+  // Closes the client, because a reload has invalidated its login. `why` is for the log only.
   void turn_away(std::string_view why = "its password or token has changed");
   // See Endpoint::revoke_login().
   void revoke_login(std::string_view notice);
@@ -122,11 +122,11 @@ class Admission final : private net::Timer {
   // it is not such a connection.
   bool leave_client();
   bool address_is_full() const;
-  // Charges a request, in place of pace(). Returns the nanoseconds that it has to wait.
-  // Nothing: too many requests wait already, and this one was not charged.
+  // Charges an HTTP request, instead of pace(). Returns its delay in nanoseconds, or nullopt if too
+  // many requests are waiting; then nothing is charged.
   std::optional<int64_t> book(size_t messages, size_t bytes);
   void choose_slow_consumer_rules(std::vector<SlowConsumerRule> rules);
-  // The socket goes to a new connection. Frees the slot of the address, and returns the TLS facts; null: there are none.
+  // Prepares the socket for a new connection. Frees the address slot, and returns the TLS details, or null.
   std::unique_ptr<PeerInfo> release_socket();
 
  private:
@@ -141,7 +141,7 @@ class Admission final : private net::Timer {
   void log_denial(std::string_view why) const;
 
   bool reserve_connection();
-  // True if `lack`, a result of ClientMemory, is a refusal. Then the client was rejected.
+  // Rejects the client and returns true if `lack`, a result of ClientMemory, is not empty.
   bool rejects_for_memory(const std::string& lack);
   bool charge_login();
   void count_address();

@@ -13,8 +13,8 @@
 namespace pipit {
 namespace {
 
-// Only pages are told more than `error`: they use HTTP, the JavaScript client, or no library. Other clients, such as Go's,
-// compare the whole text, also over WebSocket.
+// Only web pages get the notice: they use HTTP, the JavaScript client, or no library. Other
+// clients, such as Go's, compare the whole error text, also over WebSocket.
 std::string error_with_notice(WayIn way, std::string_view lang, std::string_view error,
                               std::string_view notice) {
   const bool is_for_page =

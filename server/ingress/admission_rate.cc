@@ -38,7 +38,7 @@ void Admission::apply_rates() {
     client_.broker_.permits.set_rate(static_cast<const Endpoint*>(&client_), rate());
 }
 
-// A reload may give a rate to the consumers of a user with `reply`, so it is a payer even without one.
+// A reload may add a rate limit to the consumers of a user with `reply`, so such a user always gets a payer id.
 proto::Permit::Rate Admission::rate() const {
   if (!has_rate() && client_.sender_rules_.any == 0) return {};
   const RateLimits rates = has_rate() ? limits_->rates : RateLimits{0, 0};
@@ -60,14 +60,14 @@ bool Admission::is_anonymous(const LoginRequest& request) const {
   return has_default_user() || (request.certificate.empty() && request.headers.empty());
 }
 
-// Empty: the connection has a rate of its own.
+// The key of the shared rate bucket. Empty: the connection has its own bucket.
 std::string Admission::shared_rate_key() const {
   const bool is_unchecked =
       mqtt_name_of(settings().options, client_.way_) == MqttLogin::Name::unchecked;
   if (client_.accepted_ && !anonymous_ && !is_unchecked) {
     const std::string account = client_.account().name + '\n';
     if (!client_.details().identity.empty()) return account + client_.details().identity;
-    // A token without `sub` has only a name. No identity has a tab.
+    // A token without `sub` has only a name. Identities contain no tab, so the keys cannot collide.
     if (!unnamed_ && !client_.details().user.empty())
       return account + '\t' + client_.details().user;
   }

@@ -205,7 +205,7 @@ bool Handshake::admits(const net::WsUpgrade& request) {
                                                     : Protocol::nats);
   std::string client = address_.enter_forwarded(reactor_, stream_->peer().host, request);
   if (!client.empty()) info().forwarded_for = std::move(client);
-  if (request.http) return true;  // it is refused by an answer of its own
+  if (request.http) return true;  // it gets an HTTP error later
   const Settings& now = reactor_.settings();
   const bool may_come_unnamed =
       !now.login_required(client_way_) || !now.no_auth_user(client_way_).empty() ||
@@ -218,7 +218,7 @@ bool Handshake::admits(const net::WsUpgrade& request) {
   return false;
 }
 
-// If it was not accepted, on_end() follows.
+// If the upgrade was rejected, on_end() follows.
 void Handshake::on_upgrade(const net::WsUpgrade& request) {
   reactor_.awake();
   if (!request.accepted) {
@@ -267,7 +267,7 @@ void Handshake::on_deadline() {
   }
   if (waits_for_slow_device(reactor_, client_way_, LoginStep::tls_handshake, device_since_ns_))
     return arm(reactor_.settings().auth_timeout_ns(client_way_));
-  // An endpoint that may stay plain has deadlines of its own.
+  // An endpoint that may stay unencrypted has its own deadlines.
   if (client_ == nullptr || tls_due()) fail_tls("timeout");
 }
 

@@ -39,7 +39,7 @@ class Handshake final : public InternalEndpoint, private net::StreamHandler {
   void start();
   void start_websocket(const net::WsHandshakeRules& rules);
 
-  // For the endpoint that was made early.
+  // Attaches an endpoint that was created before the handshake ended.
   void attach(RemoteEndpoint* client) { client_ = client; }
   // True if the client has begun TLS, or has to.
   bool tls_due() const { return tls_ != nullptr && (tls_->begun() || !allows_plain_); }
@@ -85,7 +85,7 @@ class Handshake final : public InternalEndpoint, private net::StreamHandler {
   WayIn client_way_;
   const uint64_t client_cid_;
   int64_t device_since_ns_ = -1;  // when the TLS of an MQTT port began; negative: there is none
-  // These three go to the endpoint.
+  // These three are moved into the endpoint.
   std::unique_ptr<net::ByteStream> stream_;
   std::unique_ptr<PeerInfo> peer_;
   AddressSlot address_;

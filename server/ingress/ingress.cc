@@ -90,7 +90,7 @@ const net::WsHandshakeRules& Ingress::websocket_rules(const Options& options, Wa
   return rules;
 }
 
-// A compressed message is cut at the present max_payload, as any other is.
+// The current max_payload also limits the decompressed size of a message.
 void Ingress::follow_max_payload(const Settings& now) {
   const int64_t max = now.options.max_payload;
   ws_max_message_ = to_size(max < 0 ? proto::kMaxSize : max);
@@ -103,7 +103,7 @@ void Ingress::count_memory(Reactor& reactor) {
   if (!reactor.memory().has_limit()) return;
   const Broker& broker = reactor.broker();
   const uint64_t room = broker.memory.request_heads()->room() / broker.reactors.size();
-  // The largest head always fits, twice.
+  // The limit always has room for two request heads of the maximum size.
   ws_scratch_.limit_heads(to_size(
       std::clamp<uint64_t>(ws_scratch_.head_bytes() + room, 2 * net::kMaxHttpHead, INT32_MAX)));
 }

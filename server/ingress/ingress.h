@@ -50,7 +50,7 @@ class Ingress {
   void end_turn(const Settings& now);
   // Reports the memory of TLS and of incomplete request heads to the reactor.
   void count_memory(Reactor& reactor);
-  size_t handshakes() const { return handshakes_; }  // under way
+  size_t handshakes() const { return handshakes_; }  // in progress
   net::TlsScratch& tls_scratch() { return tls_scratch_; }
   const net::WsScratch& websocket_scratch() const { return ws_scratch_; }
 

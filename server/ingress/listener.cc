@@ -15,11 +15,11 @@ namespace {
 
 constexpr uint32_t kMaxHandshakeThreads = 4;
 
-// For a client that speaks HTTP to a port of HTTPS, as Go's server has it.
+// The response to plain HTTP on an HTTPS port, the same as in Go's server.
 constexpr std::string_view kPlainHttpAnswer =
     "HTTP/1.0 400 Bad Request\r\n\r\nClient sent an HTTP request to an HTTPS server.\n";
 
-// In the words of nats-server.
+// The wording matches nats-server's log.
 std::string accept_error_line(WayIn way, const std::string& what) {
   if (way.transport == Transport::websocket)
     return "websocket: Accept error: " + what + "; closing";
@@ -134,7 +134,7 @@ int Listeners::port(WayIn way) const {
 }
 
 Result<void> Listeners::load_certificates(const Options& options) {
-  // The monitoring port has the certificate of the client port, and asks for none.
+  // The monitoring port uses the client port's certificate, and requests no client certificate.
   TlsOptions monitor = options.tls;
   monitor.verify = monitor.verify_optional = false;
   monitor.pinned_certs.clear();

@@ -79,11 +79,11 @@ class Listeners {
   net::TlsStream* add_tls(WayIn way, std::unique_ptr<net::ByteStream>& stream,
                           net::TlsScratch& scratch, Mailbox& home, bool allow_plain,
                           net::TlsStream::Events events) const;
-  // [any thread] In seconds since 1970. 0: the listener has no TLS.
+  // [any thread] The certificate's expiry in Unix seconds. 0: the listener has no TLS.
   int64_t certificate_end(WayIn way) const;
-  // [any thread] Of all configured certificates, as load_certificates() found them.
+  // [any thread] The expiry dates of all certificates, as load_certificates() read them.
   std::vector<CertificateExpiry> expiries() const;
-  // Ends the threads for TLS. Handshakes under way make no more progress.
+  // Stops the TLS threads. Unfinished handshakes make no more progress.
   void stop_handshakes();
 
   const std::deque<Listener>& all() const { return all_; }

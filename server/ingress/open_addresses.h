@@ -1,4 +1,4 @@
-// A warning for a server that looks local and is not: each listener has a `host` of its own, whose default is all addresses.
+// Warns if a server seems to be local but is not: each listener has its own `host`, which defaults to all addresses.
 #pragma once
 #include "pipit/options.h"
 

@@ -87,7 +87,7 @@ class RemoteEndpoint : public Endpoint, protected net::StreamHandler {
   bool awaits_tls() const;
   // True while peer() may be a proxy that is going to name the client.
   bool awaits_proxy_header() const;
-  // Before TLS, a text goes out in the clear or not at all. False: TLS is not pending, and nothing was done.
+  // While TLS is pending, sends `text` unencrypted or drops it. False: TLS is not pending, and nothing was done.
   bool send_before_tls(std::string_view text);
   // Handles the end of the stream during a TLS handshake. False: there is none, and nothing was done.
   bool end_during_tls(std::string_view why);
@@ -102,7 +102,7 @@ class RemoteEndpoint : public Endpoint, protected net::StreamHandler {
   friend class Admission;
   friend class Handshake;
 
-  Handshake* handshake_;  // null: it is over
+  Handshake* handshake_;  // null: the handshake has ended
 };
 
 }  // namespace pipit

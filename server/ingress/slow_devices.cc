@@ -10,7 +10,7 @@
 namespace pipit {
 
 bool allows_slow_devices(const Settings& now, WayIn way, LoginStep step) {
-  // The time for a login includes that for the handshake.
+  // The login timeout includes the TLS handshake.
   return way.protocol == Protocol::mqtt && now.options.mqtt.authorization.timeout_ns <= 0 &&
          now.authorization(way).timeout_ns <= 0 &&
          (step == LoginStep::connect || now.tls(way).timeout_ns <= 0);

@@ -137,7 +137,7 @@ class SocketClient : public SocketEndpoint<SocketClient> {
   // Applies the rules of Options::slow_consumer, or those of its account or user.
   void apply_slow_rules();
   void renew_unchecked_max();
-  // The stream takes no more, or a PONG is overdue. Requires late_.
+  // True if the stream is full, or a PONG is overdue. Requires late_.
   bool reads_too_slowly() const;
   bool is_blocked() const { return blocked_; }
   // Called while the client is behind or messages wait in late_. True: a copy waits there.
@@ -147,10 +147,10 @@ class SocketClient : public SocketEndpoint<SocketClient> {
   // Sends what waits in late_ until the client is behind.
   void catch_up() { send_late_until(&SocketClient::reads_too_slowly); }
   void send_late_until(bool (SocketClient::*has_enough)() const);
-  // The first message that waits in late_.
+  // Sends the first message that is queued in late_.
   void send_late();
 
-  // Logs only the first ones, because a client may try any number of times.
+  // Logs only the first refusals, because a client can cause any number of them.
   void log_refusal(std::string_view line);
   void trace_payload(const char* direction, std::string_view headers, std::string_view body) const;
 

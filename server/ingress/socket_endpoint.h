@@ -47,13 +47,13 @@ class SocketEndpoint : public RemoteEndpoint {
 
   bool may_parse() const { return !closing_ && !pauses().any(); }
 
-  // Queues a text of the server's own, which is written at the end of the turn.
+  // Queues protocol text from the server, which is written at the end of the turn.
   void send(std::string_view text) {
     if (closing_ || send_before_tls(text)) return;
     outbound_.append(text, reactor_.chunks());
     queued();
   }
-  // The answers to a client that never reads are bounded like its messages.
+  // Replies to a client that never reads count towards the same limit as its messages.
   void queued() {
     reactor_.mark_dirty(*this);
     if (outbound_.pending() > to_size(reactor_.settings().options.max_pending)) [[unlikely]]
@@ -61,7 +61,7 @@ class SocketEndpoint : public RemoteEndpoint {
   }
   // Offers all pending bytes to the stream, and sets blocked_.
   void write_pending() {
-    // A PONG may be among them: the messages that came before it must be on their way to other reactors first.
+    // The bytes may include a PONG, so first pass the client's earlier messages to the other reactors.
     reactor_.mailbox().publish();
     const size_t had = outbound_.pending();
     const bool was_blocked = blocked_;
@@ -110,14 +110,14 @@ class SocketEndpoint : public RemoteEndpoint {
     const bool may_upload = reactor_.memory().uploads().keeps_room_for(*this);
     const size_t excused =
         pauses().any() || may_upload ? std::min<size_t>(inbound_.tail_bytes(), charged_bytes) : 0;
-    // The client is not to blame for bytes that the stream has not been offered yet.
+    // Bytes that the server has not tried to write yet do not count against the client.
     const size_t waiting = pending_bytes() - (blocked_ ? 0 : outbound_.pending());
     const size_t bytes =
         std::max(waiting, charged_bytes - excused) + (may_upload ? 0 : inbound_.slab_bytes());
     // A full socket counts however few bytes wait: they may keep a whole slab alive, or thousands of streams may each hold
     // some. Only a link's stream also holds bytes while its socket has room.
     const bool is_full = blocked_ || !is_leaf();
-    // A socket that has just filled up weighs more than a client that sends.
+    // A client whose socket has just filled up is closed before one that is still sending.
     constexpr int64_t kBlockedNs = 20 * kNsPerMs;
     if (waiting > 0 && !closing_)
       return {bytes + (is_full ? ClientBacklog::kLeast : 0),
@@ -125,7 +125,7 @@ class SocketEndpoint : public RemoteEndpoint {
     const bool is_sending = inbound_.slab_bytes() + inbound_.tail_bytes() > 0;
     const int64_t since_ns =
         is_sending ? last_read_ns_ : std::max(last_read_ns_, progress_.taken_ns());
-    // A long turn of the reactor is not the client's silence: its bytes may wait in the kernel.
+    // A long reactor turn does not count as idle time: the client's bytes may be waiting in the kernel.
     return {bytes, pauses().any() ? 0 : std::max<int64_t>(reactor_.polled_ns() - since_ns, 0)};
   }
   // StreamHandler
@@ -151,11 +151,11 @@ class SocketEndpoint : public RemoteEndpoint {
   Out outbound_;
   int64_t last_read_ns_;  // when bytes last arrived, or a pause ended
   [[no_unique_address]] WriteProgress progress_;
-  bool blocked_ = false;  // the stream took less than all
+  bool blocked_ = false;  // the last write was partial
   bool compresses_;       // the stream compresses its output
 
  private:
-  // After so many inflated bytes a client waits for the reactor's next turn. A plain socket reads as much.
+  // After this many decompressed bytes, a client waits for the next turn. A plain socket has the same limit.
   static constexpr uint32_t kInflatedAtOnce = 256 * 1024;
 
   struct WriteTimer final : net::Timer {
@@ -167,7 +167,7 @@ class SocketEndpoint : public RemoteEndpoint {
     SocketEndpoint& owner;
   };
 
-  // The compression of a link may hold bytes that it has taken.
+  // A link's compressor may still buffer bytes that it has accepted.
   bool is_sent() const {
     return outbound_.empty() &&
            !(is_leaf() && proto::flush_before_close(reason_) && stream_->held_bytes() > 0);
@@ -205,7 +205,7 @@ class SocketEndpoint : public RemoteEndpoint {
   // Endpoint
   void on_paused() final { stream_->pause_reading(); }
   void on_resumed() final {
-    last_read_ns_ = reactor_.now_ns();  // a pause is not the client's silence
+    last_read_ns_ = reactor_.now_ns();  // a pause does not count as idle time
     const bool was_reading = std::exchange(reading_, true);
     process(inbound_.kept(reactor_.read_area()));
     reading_ = was_reading;

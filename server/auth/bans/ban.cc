@@ -31,7 +31,7 @@ std::string encoded_reason(std::string_view reason) {
 
 }  // namespace
 
-// The clock of the front that made this one may be ahead.
+// The front-end server that created this ban may have a clock that is ahead.
 Ban Ban::followed_by(int64_t new_until_ns, std::string new_reason, int64_t now_ns) const {
   return {new_until_ns, std::max(now_ns, changed_ns + 1), std::max(keep_ns, new_until_ns),
           std::move(new_reason)};

@@ -1,6 +1,6 @@
-// Ban and BanEntry: what a moderator has decided about one user. Plain values. Times are Unix nanoseconds.
+// Ban and BanEntry record a moderator's ban or logout of one user. Plain values. Times are Unix nanoseconds.
 //
-// Fronts merge their entries in any order, and arrive at the same result: the later change wins.
+// Front-end servers can merge their entries in any order with the same result: the later change wins.
 #pragma once
 #include <compare>
 #include <cstddef>
@@ -16,19 +16,19 @@ struct Ban {
   static constexpr size_t kMaxReasonBytes = 256;
 
   int64_t until_ns = 0;    // 0: it was lifted
-  int64_t changed_ns = 0;  // 0: on a server that has never been a front
+  int64_t changed_ns = 0;  // 0: the server has never been a front-end server
   // The latest end of this ban and of the bans that it replaced. The entry is kept until then,
   // because a front-end server may still have one of them.
   int64_t keep_ns = 0;
   std::string reason = {};
 
-  // The change that replaces this one on fronts.
+  // Returns a ban that supersedes this one when front-end servers merge them.
   Ban followed_by(int64_t new_until_ns, std::string new_reason, int64_t now_ns) const;
   // True if merge(other) would change nothing.
   bool covers(const Ban& other) const;
   void merge(const Ban& other);
 
-  // Reads what write() has written. False: `json` is something else.
+  // Parses the output of write(). False: `json` is invalid.
   bool read(std::string_view json);
   // Writes an object, or only the number `until_ns` if the other fields are not set.
   void write(proto::JsonWriter& json) const;

@@ -48,7 +48,7 @@ constexpr proto::JsonField<BanBody> kBanBodyFields[] = {
     {"offset", [](proto::JsonReader& json, BanBody& body) { json.read(body.offset); }}};
 constexpr proto::JsonShape<BanBody> kBanBody{"BanRequest", kBanBodyFields};
 
-// Returns what is wrong with the request, or nothing.
+// Returns the error in the request, or an empty string.
 std::string read_ban_body(const BanRequest& request, std::string_view text, const Options& options,
                           BanBody& out) {
   // A smaller number was meant as seconds or milliseconds.

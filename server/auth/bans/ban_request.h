@@ -22,10 +22,10 @@ namespace pipit {
 
 struct BanRequest {
   enum class Verb : uint8_t { ban, unban, logout, list };
-  // Where a change is known to be in force.
+  // The servers that have confirmed a change.
   struct Reach {
-    uint64_t confirmed = 0;           // fronts, with this one
-    std::vector<std::string> silent;  // the names of the other known fronts
+    uint64_t confirmed = 0;           // front-end servers, including this one
+    std::vector<std::string> silent;  // front-end servers that did not confirm
   };
   static constexpr size_t kMaxBytes = 8192;
   static constexpr size_t kPageSize = 256;  // bans in one answer
@@ -55,7 +55,7 @@ struct BanRequest {
   int64_t time_ns = 0;                     // Unix time at which a ban ends or a logout applies
   net::WorkerPool::Clock::time_point due;  // the change is not made earlier
   bool goes_to_hub = false;
-  js::ApiError error;  // without a code: it has succeeded
+  js::ApiError error;  // no code: the request succeeded
   std::optional<Reach> reach;
 };
 

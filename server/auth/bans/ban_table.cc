@@ -12,7 +12,7 @@
 namespace pipit {
 namespace {
 
-// 0: there is none.
+// Returns 0 if `identity` has no entry.
 int64_t time_of_identity(const BanTable::Times& times, std::string_view identity) {
   const auto found = times.find(identity);
   return found == times.end() ? 0 : found->second;

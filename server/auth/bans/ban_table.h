@@ -29,11 +29,11 @@ class BanTable {
   std::string read(std::string_view text);
   std::string write() const;
 
-  // Nothing: there is no such entry, or it need not be kept any more.
+  // Returns nullopt if the entry does not exist, or no longer needs to be kept.
   std::optional<Ban> find(std::string_view account, const BanKey& key, int64_t now_ns) const;
   // True if merge() would change nothing.
   bool covers(std::string_view account, const BanEntry& entry, int64_t now_ns) const;
-  // The bans that have not ended.
+  // Counts the bans that have not expired.
   size_t count_bans(std::string_view account, int64_t now_ns) const;
 
   // Replaces the ban of `identity`.
@@ -54,7 +54,7 @@ class BanTable {
   static size_t entry_bytes(std::string_view identity, std::string_view reason);
   std::map<std::string, size_t> bytes_by_account() const;
 
-  // Some may have ended already.
+  // The result may include expired bans.
   const BansById& bans_of(std::string_view account) const;
   // The empty identity stands for all users of the account.
   const Times& logouts_of(std::string_view account) const;

@@ -273,7 +273,7 @@ void Bans::answer(const BanRequest& request) {
   Reactor* const home = broker_.reactors[request.origin.reactor];
   Logins::of(broker_).answers->post(home->mailbox(), [home, request, is_logged_out] {
     Endpoint* const client = home->find(request.origin);
-    // Another CONNECT may have made it another user.
+    // A later CONNECT may have changed the client's user.
     if (client == nullptr || client->details().identity != request.moderator) return;
     client->served().send_answer(request.reply, request.response());
     if (is_logged_out && !client->closing())

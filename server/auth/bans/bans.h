@@ -4,7 +4,7 @@
 // The moderator's endpoint passes a request to Bans instead of routing it, and only that endpoint gets the answer. A
 // worker thread writes the file. A change applies only after it is on the disk.
 //
-// In an account with fronts a change goes to the hub first, and comes back by merge(): see fronts/bans/front_bans.h.
+// With front-end servers, a change is sent to the hub first, and returns through merge(): see fronts/bans/front_bans.h.
 //
 // One for each Broker. It outlives the reactors, and Logins outlives it. Any thread, except where BanService says otherwise.
 #pragma once
@@ -73,7 +73,7 @@ class Bans final : public BanService {
              std::function<void()> done);
   // Logs a change that has succeeded, and sends the response to the moderator.
   void answer(const BanRequest& request);
-  // False while the file lacks entries of merge(). Writing it is repeated.
+  // False while merged entries are not in the file yet. A failed write is retried.
   bool is_saved() const { return is_saved_; }
 
  private:
@@ -87,7 +87,7 @@ class Bans final : public BanService {
     LoginDecision decision;
     AuthResult accepted;
   };
-  // The connections that a new entry ends.
+  // Identifies the connections that a new entry closes.
   struct Ending {
     std::string account;
     BanEntry entry;
@@ -117,7 +117,7 @@ class Bans final : public BanService {
   mutable std::mutex mutex_;  // guards the members below, up to is_saved_
   std::shared_ptr<const BanTable> table_ = std::make_shared<BanTable>();
   std::vector<BanRequest> waiting_;
-  size_t unanswered_ = 0;  // also those that wait for the hub
+  size_t unanswered_ = 0;  // includes requests that wait for the hub
   // The connections of moderators who log themselves out. They get their answer before they are closed.
   std::multiset<uint64_t> leaving_;
   // The memory charge for each account's entries and unanswered requests.

@@ -20,7 +20,7 @@ class ClaimsService final : js::Guest, js::Receiver {
   ClaimsService(const ClaimsService&) = delete;
 
  private:
-  // Inside the delivery.
+  // Runs inside a delivery.
   bool receive(const js::HostMessage& message) override;
   void turn() override {}
   void closed() override { host_ = nullptr; }

@@ -4,7 +4,7 @@
 
 namespace pipit {
 
-// Those whose libraries are in this build, for Logins::add(). `broker` outlives them.
+// The authenticators that this build supports, for Logins::add(). `broker` outlives them.
 Authenticators token_authenticators(Broker& broker);
 
 }  // namespace pipit

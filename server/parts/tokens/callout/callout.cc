@@ -53,7 +53,7 @@ struct Callout::Asked {
   Question question;
   LoginDecision decision;
   Weigh weigh;
-  std::shared_ptr<LoginAnswers> answers;  // ways back to the reactor
+  std::shared_ptr<LoginAnswers> answers;  // posts results to the reactor
   Mailbox& reactor;
   std::string user_key = {};  // generated per request; the response must name it
 };

@@ -31,15 +31,15 @@ class Callout {
     // The signer of the answer, and the account that it names. Empty: it was sealed, so the service sent it.
     std::string signer, issuer_account;
   };
-  // [the thread] Decides by the answer.
+  // [the thread] Decides about the login from the service's response.
   using Weigh = std::function<void(const Answer& answer)>;
   struct Question {
     std::shared_ptr<const LoginRequest> request;
     std::shared_ptr<const Settings> settings;
     std::string account;  // where the service listens
-    std::string subject;  // of the question: the public key of an account
-    std::string xkey;     // seals question and answer; empty: they are not sealed
-    // From the client's JWT, where there are operators.
+    std::string subject;  // of the request JWT: an account's public key
+    std::string xkey;     // encrypts request and response; empty: no encryption
+    // In operator mode, these come from the client's JWT.
     std::string jwt = {}, user = {}, name = {};
     std::vector<std::string> tags = {};
   };

@@ -27,7 +27,7 @@ Error refusal(std::string text) {
 }
 
 bool requires_proxy(const Settings& settings, WayIn way, const std::string& user) {
-  // The token keeps an empty name from standing for no_auth_user.
+  // The dummy token prevents an empty name from selecting no_auth_user.
   return settings.login(way, {user, {}, "a token", user}).proxy_required;
 }
 

@@ -19,7 +19,7 @@ class CalloutAuthenticator final : public Authenticator {
   void stop() override { callout_.stop(); }
 
  private:
-  struct Case;  // a client that waits
+  struct Case;  // a pending login
 
   void consider(std::shared_ptr<const Case> waiting, const AuthResult& verdict);
   // Returns the grant, or the reason for the denial. `first` is the verdict of the other

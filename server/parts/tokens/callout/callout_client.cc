@@ -18,7 +18,7 @@ CalloutClient& CalloutClient::open(Reactor& reactor, const std::string& account,
   auto port = std::make_unique<CalloutClient>(reactor, slot, cid, account, std::move(closed));
   CalloutClient& opened = *port;
   reactor.add(std::move(port));
-  // Its subscription needs the reactor to know it.
+  // The client must be registered with the reactor before it subscribes.
   (void)opened.subscribe(opened.inbox_ + "*", {}, "1");
   return opened;
 }

@@ -23,7 +23,7 @@ class CalloutClient final : public InternalEndpoint {
   // publish.
   using Answered = std::function<void(const std::string* body)>;
 
-  // [the reactor] `closed` is called when the reactor closes it: it is gone soon.
+  // [the reactor] `closed` is called when the reactor closes the client, shortly before destroying it.
   static CalloutClient& open(Reactor& reactor, const std::string& account,
                              std::function<void()> closed);
   CalloutClient(Reactor& reactor, uint32_t slot, uint64_t cid, const std::string& account,

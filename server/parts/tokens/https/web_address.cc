@@ -64,7 +64,7 @@ Result<WebAddress> resolve_web_address(const WebAddress& base, std::string_view 
     target.insert(0, path);
   else if (text[0] != '/')
     target.insert(0, path.substr(0, path.rfind('/') + 1));
-  // "." and ".." between slashes.
+  // Resolves the path segments "." and "..".
   const size_t query = std::min(target.find_first_of("?#"), target.size());
   std::string clean;
   for (size_t at = 0; at < query;) {  // at a slash

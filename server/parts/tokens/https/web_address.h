@@ -15,7 +15,7 @@ struct WebAddress {
 
   // Returns "https://host:port", and omits a default port.
   std::string origin() const;
-  // For errors and logs: without what follows '?', which may be a secret.
+  // The URL for errors and logs. It omits the query, which may contain a secret.
   std::string shown() const;
   bool operator==(const WebAddress&) const = default;
   bool same_origin(const WebAddress& other) const {

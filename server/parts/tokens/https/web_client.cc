@@ -16,7 +16,7 @@ using Clock = std::chrono::steady_clock;
 
 constexpr const char* kWhere = "WebClient::get";
 constexpr int kFound = 200, kNotFound = 404;
-// After that the files with certificates are read again.
+// The certificate files are read again after this time.
 constexpr std::chrono::minutes kTrustLasts{10};
 
 Error failed(Errc code, const WebAddress& address, std::string_view why) {

@@ -48,7 +48,7 @@ class WebFetcher {
   WebClient client_;
   const size_t max_waiting_;
   std::mutex mutex_;                 // guards the members below
-  std::map<std::string, Job> jobs_;  // by address; those under way, too
+  std::map<std::string, Job> jobs_;  // by URL; includes running requests
   size_t waiting_ = 0;
   bool stopping_ = false;
   net::WorkerPool pool_;

@@ -187,7 +187,7 @@ std::string read_text(const std::string& text, T& out, const JsonShape<T>& shape
 
 int64_t unlimited_unless_positive(int64_t value) { return value > 0 ? value : -1; }
 
-// Puts the parts of a JWT together; the first fault ends it.
+// Builds an account from the parts of its JWT, and stops at the first error.
 class AccountBuilder {
  public:
   explicit AccountBuilder(AccountClaims& out) : out_(out) {}
@@ -326,11 +326,11 @@ class AccountBuilder {
     check_key(i.account);
     if (!i.local_subject.empty() && !i.to.empty()) check("an import has two local subjects");
     if (i.type == "stream") {
-      // `to` is the older way: a prefix.
+      // The legacy field `to` is a subject prefix.
       out_.options.stream_imports.push_back(
           {i.account, i.subject, i.local_subject, i.to, i.token, i.allow_trace});
     } else if (i.type == "service") {
-      // There, `subject` is the local one if `to` is given.
+      // In a legacy service import with `to`, `subject` is the local subject.
       const bool older = !i.to.empty();
       out_.options.service_imports.push_back({i.account, older ? i.to : i.subject,
                                               older ? i.subject : i.local_subject, i.share,

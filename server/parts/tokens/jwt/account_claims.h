@@ -22,7 +22,7 @@ namespace pipit::jwt {
 using Revocations = std::map<std::string, int64_t>;
 bool is_revoked(const Revocations& revocations, const std::string& key, int64_t issued_at);
 
-// A service decides who the users of the account are; see Callout.
+// The auth callout settings of an account; see Callout.
 struct ExternalAuthorization {
   std::vector<std::string> auth_users;        // the service's own users; empty: no callout
   std::vector<std::string> allowed_accounts;  // other accounts that it may assign; "*": any

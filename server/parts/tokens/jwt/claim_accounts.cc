@@ -29,7 +29,7 @@ std::vector<std::string> sources_of(const AccountClaims& account) {
 
 }  // namespace
 
-// Brings an account, and all that it imports from, into the resolver before its first user is let in.
+// Loads an account, and all accounts that it imports from, before its first user is admitted.
 struct ClaimAccounts::Search {
   std::string account;
   std::function<void(Result<Account>)> done;
@@ -101,7 +101,7 @@ bool ClaimAccounts::has_newer(const Claims& claims) {
   return is_newer(known(claims.subject)) || is_newer(stored(claims.subject));
 }
 
-// Null: the resolver has no valid JWT of it, or is on another machine.
+// Null: the resolver is remote, or has no valid JWT for the account.
 ClaimAccounts::Account ClaimAccounts::stored(const std::string& account) {
   if (resolver_->remote() || !nkey::is_public(account, nkey::Kind::account)) return nullptr;
   const Result<std::string> token = resolver_->fetch(account);
@@ -128,7 +128,7 @@ ClaimAccounts::Account ClaimAccounts::known(const std::string& account) const {
   return found == known_.end() ? nullptr : found->second;
 }
 
-// One that has expired, or is only assumed, may have a newer JWT.
+// An expired or assumed account may have a newer JWT.
 ClaimAccounts::Account ClaimAccounts::unexpired(const std::string& account) const {
   const Account found = known(account);
   return found && !found->token.empty() && is_in_force(found->claims, unix_seconds()) ? found
@@ -173,7 +173,7 @@ void ClaimAccounts::find(const std::string& account, std::function<void(Result<A
     const auto search = std::make_shared<Search>();
     search->account = account;
     search->done = done;
-    // A stored account does not wait for the hub, which may be away. load_sources() asks for what it imports from.
+    // A stored account does not wait for the hub, which may be unreachable. load_sources() fetches its exporters.
     if (has_hub() && unexpired(account) == nullptr && !fetch(account)) gather(search, account);
     end_step(*search);
   });
@@ -313,7 +313,7 @@ Result<ClaimAccounts::Account> ClaimAccounts::adopt(const Account& account, Sour
   }
   refused_.forget(name);
   announced_.erase(name);
-  // An account that is not in use is fetched when its first user comes.
+  // An unused account is fetched when its first user logs in.
   if (present != nullptr || source == Source::resolver) install(account);
   return account;
 }
@@ -376,7 +376,7 @@ void ClaimAccounts::apply(const Account& account) {
   if (end != 0) apply_at(account, end);
 }
 
-// It looks at the date each second, because the system's clock may be set.
+// Checks the time every second, because the system clock may be set.
 void ClaimAccounts::apply_at(const Account& account, int64_t unix_s) {
   post_after(kNsPerSecond - net::unix_clock_ns() % kNsPerSecond, [this, account, unix_s] {
     if (known(account->claims.subject) != account) return;

@@ -77,7 +77,7 @@ class ClaimAccounts {
   void find(const std::string& account, std::function<void(Result<Account>)> done,
             std::function<bool()> over = nullptr);
 
-  // Calls its argument, on any thread, when a part of the server has followed all calls of `changed`.
+  // Calls its argument, on any thread, once a part of the server has applied all calls of `changed`.
   using Wait = std::function<void(std::function<void()>)>;
   // [before the first login] For the server's services in each account, and for JetStream, which includes those.
   void await_services_by(Wait wait) { wait_for_services_ = std::move(wait); }
@@ -97,7 +97,7 @@ class ClaimAccounts {
   // Like store(), but refuses a JWT with a part that cannot be applied. A fault that the present JWT has, too, is accepted,
   // so that it never holds up a revocation.
   Result<Account> push(const std::string& token, ServerStorage storage);
-  // A JWT was announced for an account that is not in use. It may be newer than the answer to a request that is under way.
+  // Records a JWT announced for an unused account. It may be newer than the response to a pending request.
   void note_announcement(const std::string& token);
   Result<void> remove(const std::string& account);
   Resolver& resolver() { return *resolver_; }
@@ -151,7 +151,7 @@ class ClaimAccounts {
   const std::string assumed_account_;  // see assume_system_account(); empty: none
   Wait wait_for_services_;
   Wait wait_for_jetstream_;         // null: the server has no JetStream
-  RecentRefusals refused_;          // by another machine
+  RecentRefusals refused_;          // failed remote lookups
   const int64_t fetch_timeout_ns_;  // 0: the default
   // These three are used on the resolver's thread.
   Hub* hub_ = nullptr;

@@ -45,7 +45,7 @@ class ClaimsRequests {
   // [any thread] True for the subjects listed above. A cache does not serve JWTs to a hub, because
   // that would restore deleted accounts there.
   bool takes(std::string_view subject, bool from_hub) const;
-  // [the resolver's thread] Any number of answers. A pushed JWT has to fit into `storage`.
+  // [the resolver's thread] May send any number of replies. A pushed JWT must fit into `storage`.
   void answer(std::string_view subject, const std::string& body, ServerStorage storage,
               const Send& send);
 

@@ -75,7 +75,7 @@ void HubAccounts::catch_up() {
   }
 }
 
-// Silence deletes nothing, because the hub may be busy or out of reach.
+// A timeout deletes nothing, because the hub may be busy or unreachable.
 void HubAccounts::refresh(const std::string& account) {
   Lookup& lookup = lookups_[account];
   if (lookup.number != 0) return;
@@ -94,7 +94,7 @@ void HubAccounts::request_all() {
                 pack_of(accounts_.resolver()).hash);
 }
 
-// The hub itself may learn a JWT by such a request, and tells nobody of it.
+// The hub may itself fetch a JWT with such a request, and does not announce that.
 void HubAccounts::request_all_later() {
   accounts_.post_after(interval_ns_, [this] {
     if (exists()) request_all();

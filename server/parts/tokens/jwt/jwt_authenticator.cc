@@ -64,7 +64,7 @@ bool left_to_service(const jwt::AccountClaims& account, const std::string& user)
   return account.external.enabled() && !is_listed(account.external.auth_users, user);
 }
 
-// `permissions`: those of the user or its signing key; nothing: it has those of the account.
+// `permissions` come from the user or its signing key; with nullopt, the account's defaults apply.
 LoginProof::Rights rights_in(const jwt::AccountClaims& account, const std::string& user,
                              std::optional<Permissions> permissions, Protocol protocol,
                              PermissionSets& sets) {
@@ -77,7 +77,7 @@ LoginProof::Rights rights_in(const jwt::AccountClaims& account, const std::strin
   return permissions ? sets.get(*permissions) : nullptr;
 }
 
-// The terms of all users that `key` signs. Null: it has none.
+// The permissions and limits of a scoped signing key. Null: the key has no scope.
 const jwt::UserTerms* scope_of(const jwt::AccountClaims& account, const std::string& key) {
   const auto found = account.signing_keys.find(key);
   if (found == account.signing_keys.end()) return nullptr;
@@ -277,7 +277,7 @@ void JwtAuthenticator::find_account(const jwt::UserClaims& user, const LoginDeci
       [decision] { return decision.over(); });
 }
 
-// Empty: the client has the user's key, or needs none.
+// Returns an error text, or empty if the client has proved the user's key or needs no proof.
 std::string JwtAuthenticator::signature_of(const jwt::AccountClaims& account,
                                            const jwt::UserClaims& user,
                                            const LoginRequest& request) const {

@@ -49,7 +49,7 @@ class MemoryResolver final : public Resolver {
   std::map<std::string, std::string> tokens_;
 };
 
-// For type cache the time of a file is that of its last use.
+// In a `cache` resolver, a file's modification time records its last use.
 class DirectoryResolver final : public Resolver {
  public:
   explicit DirectoryResolver(const ResolverOptions& options) : options_(options) {

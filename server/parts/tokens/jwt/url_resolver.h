@@ -12,7 +12,7 @@ namespace pipit::jwt {
 
 class UrlResolver final : public Resolver {
  public:
-  // Requests at a time, each for another account, and logins that may wait.
+  // The limits for concurrent requests, each for a different account, and for waiting logins.
   static constexpr size_t kAtATime = 8;
   static constexpr size_t kMaxWaiting = 1000;
 

@@ -119,7 +119,7 @@ std::vector<std::string> values_of(const std::vector<std::string>& tags, std::st
   return values;
 }
 
-// Subjects that a template can become, of all its tags together.
+// The maximum number of subjects that a template expands to, over all its tags.
 constexpr size_t kMaxSubjects = 4096;
 
 struct TemplatePart {
@@ -181,7 +181,7 @@ std::string fill_in(const std::string& pattern, const TemplateValues& values, bo
     return "a template expands to too many subjects";
   for (size_t i = 0; i < count; ++i) {
     std::string subject = pattern;
-    // The last one changes fastest.
+    // Enumerates the combinations; the last function's value varies fastest.
     size_t rest = i;
     for (auto part = parts.rbegin(); part != parts.rend(); ++part) {
       replace_all(subject, part->text, part->values[rest % part->values.size()]);

@@ -24,13 +24,13 @@ class FetchedKeys {
   static constexpr int64_t kAgainNs = 10'000'000'000;
   // The time between two attempts to get the first keys.
   static constexpr int64_t kFirstAgainNs = 1'000'000'000;
-  // The same fault is logged again after this time.
+  // A repeated error is logged again after this time.
   static constexpr int64_t kTellAgainNs = 600'000'000'000;
 
   // Begins to fetch the text of a JWKS after a delay. The owner of this object passes the result to take().
   using Fetch = std::function<void(int64_t delay_ns)>;
   using Tell = std::function<void(bool fault, const std::string& line)>;
-  // `address` is what errors begin with.
+  // `address` is the prefix of error texts.
   FetchedKeys(std::string address, Fetch fetch, Tell tell)
       : address_(std::move(address)), fetch_(std::move(fetch)), tell_(std::move(tell)) {}
 
@@ -39,7 +39,7 @@ class FetchedKeys {
   // the number of waiting callbacks.
   bool wait_for(std::string_view key_id, int64_t now_ns, std::function<void()> ready);
   void take(const Result<std::string>& text, int64_t now_ns);
-  // Fetches the keys now. If a fetch is under way, another one follows it, because its answer may be outdated.
+  // Fetches the keys now. If a fetch is running, another follows it, because its result may be outdated.
   void refresh();
   // After take(): when the owner has to call refresh(). After faults this backs off, beginning at kAgainNs.
   int64_t refresh_delay_ns() const { return refresh_delay_ns_; }
@@ -65,7 +65,7 @@ class FetchedKeys {
   int64_t asked_ns_ = -kAgainNs;   // the last answer
   int64_t sought_ns_ = -kAgainNs;  // the last answer to a search for an unknown key
   int64_t told_ns_ = 0;
-  std::string fault_;  // of the last attempt; empty: it has brought keys
+  std::string fault_;  // the last fetch's error; empty: it succeeded
   std::vector<std::function<void()>> waiting_;
 };
 

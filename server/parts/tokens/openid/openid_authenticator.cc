@@ -24,7 +24,7 @@ namespace {
 constexpr size_t kMaxRight = 100'000;
 constexpr int64_t kLongestWaitNs = 3600 * kNsPerSecond;  // of a login, whatever the timeout
 
-// With templates for claims still in them.
+// The result still contains unexpanded claim templates.
 const Permissions& permissions_for(const OpenIdProvider& provider, std::string_view account,
                                    const Settings& settings) {
   if (provider.permissions != Permissions()) return provider.permissions;
@@ -166,7 +166,7 @@ std::string_view token_in(const proto::Connect& connect) {
   return {};
 }
 
-// For health. An empty `why` ends the failure.
+// Reports a key source's failure to the health check. An empty `why` clears it.
 void set_key_failure(Broker& broker, const std::string& source, const std::string& why) {
   broker.incidents.set_failure("Cannot load OpenID keys from " + source, why);
 }
@@ -354,7 +354,7 @@ bool OpenIdAuthenticator::has_keys(const OpenIdProvider& provider, const std::st
   return false;
 }
 
-// Clients come back again and again with the same claims.
+// Reconnecting clients would otherwise repeat the same warning.
 void OpenIdAuthenticator::warn_once(const std::string& line) {
   constexpr size_t kMaxLines = 1000;
   if (warned_.size() >= kMaxLines) warned_.clear();

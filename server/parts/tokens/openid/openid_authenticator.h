@@ -26,13 +26,13 @@ namespace pipit {
 
 class OpenIdAuthenticator final : public Authenticator {
  public:
-  // The settings that a login depends on. It ends when a reload changes them.
+  // The settings that a login depends on. The login ends when a reload changes them.
   struct Terms {
     std::string account;
     OpenIdProvider provider;  // without its secrets
     Permissions permissions;
-    std::string secret;                          // that has signed the token; empty: a key has
-    std::shared_ptr<const openid::UsedKey> key;  // null: a secret has
+    std::string secret;                          // the signing secret; empty: signed by a key
+    std::shared_ptr<const openid::UsedKey> key;  // null: signed by a secret
     bool operator==(const Terms&) const = default;
   };
 
@@ -87,7 +87,7 @@ class OpenIdAuthenticator final : public Authenticator {
 
   void halt();
   void check(const LoginRef& login);
-  // False: the key with this id is not known yet, so `login` waits for it or has been given up.
+  // False: the key with this id is not known yet, so `login` is waiting or was disconnected.
   bool has_keys(const OpenIdProvider& provider, const std::string& key_id, const LoginRef& login);
   // Reads the file if it has changed. From the first call on, that is repeated every minute.
   FileSource& read_file(const std::string& path, std::string_view key_id);

@@ -83,7 +83,7 @@ void validate_provider(const Options& options, const OpenIdProvider& provider,
   if (!provider.secret.empty()) validate_secret(provider.secret, provider.secret, fault);
   for (const std::string& secret : provider.other_secrets)
     validate_secret(secret, provider.other_secrets, fault);
-  // A forged token costs one check for each.
+  // A forged token costs one signature check per secret.
   if (constexpr size_t kMaxSecrets = 8; provider.other_secrets.size() >= kMaxSecrets)
     fault(provider.other_secrets, "a list may have at most 8 secrets");
   if (!provider.keys_url.empty()) {
