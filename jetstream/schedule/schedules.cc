@@ -19,7 +19,7 @@ using Header = PublishHeader;
 // What falls due one after another goes together, this often; also how soon that is tried again
 // which the disk has not got yet.
 constexpr int64_t kRestNs = 100'000'000;
-constexpr size_t kDueAtOnce = 64;
+constexpr size_t kDueAtOnce = 128;  // an entry takes two runs: one to send, and one to delete it
 // A single schedule whose user lacks the right is tried again this often.
 constexpr int64_t kAskAgainNs = 10'000'000'000;
 
@@ -44,6 +44,13 @@ Result<bool> has_ended(const StreamSetup& setup, std::string_view subject, uint6
   if (last.is_undecided()) return last.error();
   return last.is_found() && last.value().seq > seq &&
          PublishHeaders(last.value().headers)[Header::scheduler].empty();
+}
+
+// True unless the schedule `seq` still exists, or its deletion is known to be committed.
+bool may_be_restored(const StreamSetup& setup, std::string_view subject, uint64_t seq) {
+  const auto oldest = setup.store->find_first(setup.id, subject);
+  if (oldest && oldest.value() != 0 && oldest.value() <= seq) return false;
+  return !setup.store->read(setup.id, seq).is_gone();
 }
 
 }  // namespace
@@ -222,6 +229,9 @@ void Schedules::run(const StreamSetup& setup, int64_t now_ns, Sink& sink) {
 // False: to be tried again.
 bool Schedules::fire(const StreamSetup& setup, const Entry& entry, int64_t now_ns, Sink& sink) {
   const auto done = [&] {
+    // Within one commit, a power failure could keep the entry's deletion, but lose the sent message
+    // and the schedule's deletion. The schedule would then never run.
+    if (may_be_restored(setup, entry.subject, entry.seq)) return false;
     const auto removed = setup.store->remove(setup.schedules, {entry.at, entry.at}, false);
     sink.ended(entry.seq);
     return removed || removed.error().code == Errc::invalid_argument;
