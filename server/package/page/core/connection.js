@@ -154,7 +154,7 @@ export class Connection {
   #refused(error) {
     const text = textOf(error);
     if (this.#isClosed || !/^(Authorization Violation|User Authentication|maximum .*connections)/.test(text)) return;
-    this.#refusal = text;
+    this.#refusal = text.split(": token: ")[0];  // pages compare `state.error`, so the cause goes only to `onError`
     const [, until, reason = ""] = /: banned until ([^,\s]+)(?:, reason: (\S+))?$/.exec(text) ?? [];
     if (until) this.#ban = { until: new Date(until), reason: decodeURIComponent(reason) };
     else if (!text.startsWith("maximum ")) this.#owner.tokenRefused(text);
