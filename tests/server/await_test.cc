@@ -369,9 +369,10 @@ TEST_CASE("a feed with a backlog slows publishers down, unless the options forbi
   const std::string payload(size_t{256} << 10, 'x');
   bool is_slowed = false;
   for (int round = 0; round < 100 && !is_slowed; ++round) {
-    // In a callback a paused publisher is refused.
+    // A paused client queues its publishes, and flush() fails in its callbacks.
     good(client->flush(kLong, [&](const Result<void>&) {
-      for (int n = 0; n < 2; ++n) is_slowed |= !client->publish("n", payload).ok();
+      for (int n = 0; n < 2; ++n) CHECK(client->publish("n", payload).ok());
+      is_slowed = client->flush(kLong).error_code() == Errc::slow_consumer;
     }));
     good(awaited(host, flush(*client, kLong)));
     good(awaited(host, next(feed)));

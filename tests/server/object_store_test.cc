@@ -155,7 +155,7 @@ TEST_CASE("objects: any text is a name, and a watch reports each change") {
               chosen_way() == "least" ? Errc::denied : Errc::exhausted);
   CHECK(shelf.messages() == 2 * names.size());
   good(shelf.js.publish("$O.shelf.M.YmFk", "no JSON"));
-  check_error(shelf.store.get("bad"), Errc::io, "description");
+  check_error(shelf.store.get("bad"), Errc::io, "its metadata cannot be read");
 
   std::vector<std::string> seen;
   Tally told;
