@@ -29,8 +29,9 @@ void BacklogSweep::release(store::SequenceRange range, Interest::Filter filter) 
   const StreamSetup& setup = stream_.setup();
   if (setup.config.retention != Retention::interest) return;
   if (const auto state = setup.store->state_now(setup.id)) {
-    range.last = std::min(range.last, state.value().last_seq);
-    if (state.value().messages == 0 || range.first > range.last) return;
+    // The range keeps its open end, so that Interest merges many releases into one pass.
+    const uint64_t last = std::min(range.last, state.value().last_seq);
+    if (state.value().messages == 0 || range.first > last) return;
   }
   ++releases_;
   Round& round = next_round();

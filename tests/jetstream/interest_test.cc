@@ -103,7 +103,9 @@ TEST_CASE("an acknowledged job does not wait while a long queue is examined") {
   for (int i = 0; i < 10'000; ++i) REQUIRE(queue.store.append(queue.setup.id, {"a", {}, "x"}).ok());
   queue.interest.examine({1, UINT64_MAX});
   queue.interest.acknowledged(9'000);
-  CHECK(queue.interest.run(queue.setup, queue.recent));
+  queue.interest.run(queue.setup, queue.recent);
+  CHECK(queue.asked == 1);
+  CHECK(queue.interest.take_far().ranges.size() == 1);
   CHECK_FALSE(queue.store.read(queue.setup.id, 9'000).is_found());
 }
 
