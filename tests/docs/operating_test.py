@@ -371,7 +371,7 @@ def metrics_exist():
     """Those that alerts and the text of the pages name, except METRICS, which tables_test.py checks. Pipit's own have an explanation."""
     text = "\n".join([example("pipit-alerts.yml"),
                       *(line for page in PAGES.values() if page.name != "docs/METRICS.md" for line in page.prose)])
-    named = set(METRIC.findall(text)) - SELDOM
+    named = set(METRIC.findall(re.sub(r"\w+\(\)", "", text))) - SELDOM  # C functions have the same prefixes
     Path("/etc/pipit/pipit.conf").write_text(PLAIN + "max_connections_per_address: 50\n" + WITH_OUTBOX)
     with pipit():
         store_orders(4222, 1)
