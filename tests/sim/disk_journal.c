@@ -83,7 +83,9 @@ int openat64(int directory, const char* name, int flags, ...) {
   va_start(more, flags);
   const mode_t mode = mode_of(flags, more);
   va_end(more);
-  if ((flags & O_DIRECTORY) || !strcmp(name, "lock") || !is_store(directory))
+  /* These empty files survive each cut. With its stamp, an outbox trusts the bound that survives. */
+  const int is_kept = !strcmp(name, "lock") || !strcmp(name, "outbox-stamp");
+  if ((flags & O_DIRECTORY) || is_kept || !is_store(directory))
     return real(directory, name, flags, mode);
   const int creates = (flags & O_CREAT) != 0, lock = begin(creates);
   const int file = real(directory, name, flags, mode);

@@ -100,7 +100,8 @@ void remove_files_after_comparing(SimVfs& disk, const fs::path& folder) {
             name + " is not as the journal says");
   std::error_code missing;
   for (const auto& entry : fs::directory_iterator(folder, missing))
-    require(entry.path().filename() == "lock", entry.path().string() + " is not in the journal");
+    require(entry.path().filename() == "lock" || entry.path().filename() == "outbox-stamp",
+            entry.path().string() + " is not in the journal");
 }
 
 void write_survivors(SimVfs& disk, const fs::path& folder, const fs::path& journal_path) {
