@@ -172,10 +172,12 @@ TEST_CASE("what was removed a moment ago, and is not committed yet, keeps no mar
   for (int i = 0; i < 2; ++i) REQUIRE(store.append(setup.id, {"a", {}, "x", clock.wall}));
   while (store.turn()) {
   }
+  uint64_t first_readable = 1;
+  SUBCASE("by a deletion") { REQUIRE(store.remove(setup.id, {1, 1}, false)); }
+  SUBCASE("by its expiry, which readers see at once") { first_readable = 2; }
   int markers = 0;
   Expiry().run(setup, clock.wall + 10 * kSecond, [&](std::string_view, std::string_view) {
-    // The first one is on its way out, and readers have it still.
-    CHECK(store.next(setup.id, {"a", {}}, 0).value().seq == 1);
+    CHECK(store.next(setup.id, {"a", {}}, 0).value().seq == first_readable);
     ++markers;
     return true;
   });
