@@ -248,6 +248,7 @@ test("nobody writes in another's name, or deletes the messages of others", async
 test("nobody reads a room of others", () => as("ben", async (nats, token) => {
   for (const room of ["chat.garden", "chat.*", "chat.>", "*.garden", ">"]) {
     for (const way of ["", "$PIPIT.LAST.50.", "$PIPIT.AFTER.0.", "$PIPIT.PRESENCE."]) {
+      if (way + room === "$PIPIT.PRESENCE.chat.*") continue;  // chat.conf allows it; the next test checks what it shows
       const outcome = new Promise((resolve) => nats.subscribe(way + room, { callback: (error, message) => resolve(error?.message ?? message.string()) }));
       match(await within(Promise.race([outcome, nats.closed().then(String)]), way + room), /Permissions Violation/);
     }
@@ -257,6 +258,16 @@ test("nobody reads a room of others", () => as("ben", async (nats, token) => {
   const older = await nats.request("$PIPIT.BEFORE.9999.50.chat.garden", "", { timeout: kTimeLimitMs }).then((reply) => reply.json(), (error) => ({ error }));
   ok(older.error && !older.messages);
 }));
+
+test("wildcard presence omits a room of others", () => as("ann", (other) => as("ben", async (nats) => {
+  for (const room of ["chat.garden", "chat.lobby"]) other.subscribe(room);
+  await other.flush();
+  const rooms = [];
+  nats.subscribe("$PIPIT.PRESENCE.chat.*", { callback: (error, message) => rooms.push(error?.message ?? message.subject.split(".").at(-1)) });
+  // The lists arrive in alphabetical order, so the garden's would precede the lobby's.
+  await eventually(() => rooms.includes("lobby") || nats.isClosed() || other.isClosed());
+  deepEqual(new Set(rooms.filter((room) => room !== "kitchen")), new Set(["*", "lobby"]));
+})));
 
 test("the command ends all that it has started", async () => {
   for (const tab of [ann, released]) await chromium.go("about:blank", tab);
