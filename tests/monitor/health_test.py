@@ -532,7 +532,7 @@ def a_disk_that_other_files_fill():
                 file.truncate(min(size, file.tell()))
                 file.write(bytes(max(size - file.tell(), 0)))
             reason = reasons(server).get("disk_full_soon")
-            return reason and reason["todo"].startswith("Other files") and "stream" not in reason
+            return reason and reason["todo"].startswith("Files other than streams") and "stream" not in reason
         wait_until(blames_other_files)
 
 
