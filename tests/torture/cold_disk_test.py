@@ -169,6 +169,8 @@ def a_stop_stores_the_publishes_that_wait():
                 client.flush()
                 server.stop()
             server.launch()
+        with NatsClient(server.ready().port()) as client:
+            equal(state(client)["last_seq"], 3 * COUNT)
 
 
 tap([(case.__name__.replace("_", " "), case) for case in (
