@@ -123,6 +123,7 @@ def test_hashes_of_accounts_in_denied_subjects():
                 equal(passing(source, target, [f"{way}.*"], subjects), {f"{way}.*": subjects[2:]})
     with genuine_spoke(1, "edge", ', deny_exports: "a.{{account-hash-import()}}"', PIPIT) as edge:
         edge.wait_log("function is not available")
+        equal(edge.end()[0], 1)
 
 
 def test_permissions_hold_for_the_imported_name():
@@ -176,6 +177,7 @@ def test_schemes():
             hub.wait_log(JOINED, len(schemes))
     with genuine_spoke(1, "edge", binary=PIPIT, config=GENUINE_SPOKE.replace("nats://", "tsl://")) as edge:
         edge.wait_log("could not parse a url")
+        equal(edge.end()[0], 1)
 
 
 def test_requests_of_the_system_account():
