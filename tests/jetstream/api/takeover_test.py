@@ -310,9 +310,10 @@ def beside_the_reloader(store):
     write(genuine_server(), store, A=1)
     (store / "nats.conf").write_text(f'jetstream {{ store_dir: "{store}" }}')
     with (ServerProcess(shutil.which("sh"), args=["-c", "read line", "-config", store / "nats.conf"],
-                        name="nats-server-config-reloader", stdin=subprocess.PIPE),
+                        name="nats-server-config-reloader", stdin=subprocess.PIPE) as reloader,
           start(PIPIT, store) as server):
         equal(stored(server), {"A": 1})
+        reloader.stop(signal.SIGKILL)  # a shell does not stop as a server does
 
 
 def in_a_folder(case):
