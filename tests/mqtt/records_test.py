@@ -344,7 +344,7 @@ def case_a_change_that_the_disk_cannot_take_is_refused():
         equal(hub.subscribe("stored", qos=1), [1])
         store = next(home.folder.rglob("pipit"))
         store.rename(home.folder / "away")
-        home.wait_log("messages are refused")
+        home.wait_log("messages are rejected")
         equal(hub.subscribe("refused", qos=1), [0x80])
 
 

@@ -129,7 +129,7 @@ def purges(disk):
 def notices_its_loss(disk):
     subprocess.run(["nsenter", "--target", str(disk.server.pid), "--user", "--mount", "--preserve-credentials",
                     "umount", "--lazy", f"{disk.server.folder}/disk"], check=True)
-    disk.server.wait_log("the folder of the store was removed, renamed or unmounted; messages are refused")
+    disk.server.wait_log("the folder of the store was removed, renamed or unmounted; messages are rejected")
     assert not disk.is_healthy()
     assert "error" in json.loads(disk.client.request(b"s", b"x").data)
 

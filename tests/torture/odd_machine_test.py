@@ -109,6 +109,7 @@ def killed_between_two_writes(folder):
             server.change()
             server.stop()
             server.launch()
+            server.ready()
 
 
 def accounts(number):

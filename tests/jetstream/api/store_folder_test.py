@@ -121,7 +121,7 @@ def displaced(pipit, change, undo, told):
         os.waitid(os.P_PID, server.pid, os.WSTOPPED)
         change(folder)
         server.send(signal.SIGCONT)
-        server.wait_log(rf"\[ERR\] JetStream store {folder}/jetstream/pipit: {told}; messages are refused")
+        server.wait_log(rf"\[ERR\] JetStream store {folder}/jetstream/pipit: {told}; messages are rejected")
         error = publish(client)
         equal((error["code"], error["err_code"]), (503, 10077))
         check(re.search(told, error["description"]), error)
