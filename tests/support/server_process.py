@@ -37,6 +37,10 @@ PORTS_FILES = "TEST_PORTS_FILES"  # in the environment: each Pipit writes a port
 SANITIZER_REPORT = re.compile(r"(ERROR|WARNING|SUMMARY): \w+Sanitizer|:\d+: runtime error: ")
 OTHER_SERVERS = ("nats-server", "mosquitto", "nginx", "haproxy", "caddy")  # how they end is not under test
 
+# A shell's background job ignores SIGINT. A server would inherit that, and miss a stop during its start.
+if signal.getsignal(signal.SIGINT) == signal.SIG_IGN:
+    signal.signal(signal.SIGINT, signal.default_int_handler)
+
 
 class Missing(AssertionError):
     """What was waited for did not come."""
@@ -257,6 +261,8 @@ class ServerProcess:
                     self.send(signal.SIGINT)
                     self.process.send_signal(signal.SIGCONT)
                 self._await_exit()
+                if not self._text:  # a server that was just launched has no signal handlers yet
+                    self.allow_status(-signal.SIGINT)
                 self._check_exit()
         finally:
             self.process.kill()
