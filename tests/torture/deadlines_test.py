@@ -294,6 +294,8 @@ def one_pause(way):
             ends = {name: pool.submit(next, phases, None) for name, phases in rows.items()}
         faults = [f"\n{name}: {end.exception()!r}" for name, end in ends.items() if end.exception()]
         check(not faults, *faults)
+        if way != "binary":
+            server.stop(signal.SIGKILL)  # the host handles no signals
 
 
 def a_hub_answers_during_the_pause():
