@@ -48,6 +48,10 @@ func main() {
 	check(next("orders.ann.placed").Nak() == nil)
 	check(next("orders.bob.placed").TermWithReason("no such article") == nil)
 	paid := next("orders.bob.paid")
+	// A termination frees its key at once, and the dead letter follows.
+	for must(queue.Info(ctx)).State.Msgs > 3 {
+		time.Sleep(10 * time.Millisecond)
+	}
 	letter := must(dead.GetMsg(ctx, 1))
 	check(letter.Header.Get("Pipit-Dead-Text") == "no such article", letter.Header)
 
