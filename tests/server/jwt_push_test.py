@@ -99,7 +99,7 @@ def test_a_jwt_that_cannot_be_applied_is_refused():
     faulty = {
         "the mapping of": {"mappings": {"a.*": [{"subject": "b.$2"}]}},
         "is not a wildcard token": {"exports": [{"subject": "a.*", "type": "stream", "account_token_position": 1}]},
-        "is of another account": importing(issuer=WREN),
+        "was issued by another account": importing(issuer=WREN),
         "is for another account": importing(holder=SYSTEM),
         "is for another subject": importing(subject="b.*"),
         "token is for another": importing(kind="service"),
