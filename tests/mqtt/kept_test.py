@@ -191,6 +191,8 @@ def case_the_server_ends(kept, version):
         for value in range(20):
             hub.publish(f"{name}/x", b"%d" % value, qos=2)
         first = [half.next(acknowledge=False) for _ in range(20)]
+        if number == signal.SIGKILL:  # a delivery waits for no fsync, and DUP needs its record on disk
+            hub.publish("barrier", "", qos=1, retain=True)
         kept.again(number)
         lamp = kept.keeper(name, version)
         check(lamp.session_present, "no session after the server was", name)
