@@ -56,11 +56,14 @@ TEST_CASE("message sender: a reply list limits reply subjects and the headers th
   CHECK(sender.rules.any == 1);
   CHECK(sender.may_reply_to("joe.1"));
   CHECK(!sender.may_reply_to("ann.1"));
-  CHECK(sender.forbidden_header({.headers = header_block("Nats-Trace-Dest: joe.1")}).empty());
-  CHECK(sender.forbidden_header({.headers = header_block("Nats-Trace-Dest: ann.1")}) ==
-        "Nats-Trace-Dest");
-  CHECK(sender.forbidden_header({.headers = header_block("Nats-Rollup: ALL")}) == "Nats-Rollup");
-  CHECK(sender.forbidden_header({.headers = header_block("Nats-Schedule: @every 1s")}).empty());
+  const auto forbidden_in = [&](const std::string& headers) {
+    return sender.forbidden_header(
+        {.payload = headers, .header_size = static_cast<uint32_t>(headers.size())});
+  };
+  CHECK(forbidden_in(header_block("Nats-Trace-Dest: joe.1")).empty());
+  CHECK(forbidden_in(header_block("Nats-Trace-Dest: ann.1")) == "Nats-Trace-Dest");
+  CHECK(forbidden_in(header_block("Nats-Rollup: ALL")) == "Nats-Rollup");
+  CHECK(forbidden_in(header_block("Nats-Schedule: @every 1s")).empty());
 
   constexpr std::string_view kCreate = "$JS.API.CONSUMER.CREATE.ORDERS";
   std::string headers;
