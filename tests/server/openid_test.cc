@@ -332,7 +332,7 @@ TEST_CASE("fetched keys are replaced when they are old, or lack one") {
   CHECK(told.size() == 102);
   CHECK(told.back() == "! gone; the last keys stay in use");
   keys.take(std::string("{}"), now);
-  CHECK(told.back().starts_with("! https://a/: a JWKS with a key"));
+  CHECK(told.back().starts_with("! https://a/: expected a JWKS with a key"));
 }
 
 TEST_CASE("an empty key set replaces the keys, and attempts after a fault back off") {
