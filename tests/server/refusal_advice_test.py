@@ -65,6 +65,7 @@ def says(words, arguments, config=None, status=1):
 def a_configuration_of_nats_server_needs_no_import():
     for text in ('listen: "127.0.0.1:4222"', "port = 4222", "jetstream {\n}"):
         with ServerProcess(sys.argv[1], text, ["-t"]) as written:
+            written.end()
             says("start Pipit with -c", ["import", written.config], status=2)
 
 
