@@ -1,5 +1,7 @@
 #include "server/accounts/import.h"
 
+#include <algorithm>
+
 #include "protocol/subject.h"
 
 namespace pipit {
@@ -37,11 +39,13 @@ std::string StreamRoute::name_here(std::string_view there) const {
 }
 
 std::string StreamRoute::to_listen_to(std::string_view pattern) const {
-  // A subscription is compared with every import, and most differ before their first wildcard.
-  for (size_t i = 0; i < pattern.size() && i < local.size(); ++i) {
-    if (pattern[i] == '*' || pattern[i] == '>' || local[i] == '*' || local[i] == '>') break;
-    if (pattern[i] != local[i]) return {};
-  }
+  // A subscription is compared with every import, and most first differ within a literal token.
+  const auto [left, right] =
+      std::mismatch(pattern.begin(), pattern.end(), local.begin(), local.end());
+  const auto is_wildcard = [](char c) { return c == '*' || c == '>'; };
+  if (left != pattern.end() && right != local.end() && !is_wildcard(*left) &&
+      !is_wildcard(*right) && (left == pattern.begin() || !is_wildcard(left[-1])))
+    return {};
   const std::string both = intersection(pattern, local);
   if (both.empty()) return {};
   if (!back) return local == subject ? both : subject;

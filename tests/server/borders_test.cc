@@ -290,6 +290,19 @@ TEST_CASE("patterns meet in a pattern") {
   CHECK(both("a.*", "a.b.c") == "");
 }
 
+TEST_CASE("a subscription listens to exactly its intersection with an import") {
+  const std::vector<std::string> patterns = {"a",     "ab",    "*",      ">",      "a.b",  "a.bc",
+                                             "a.*",   "a.>",   "a.>x",   "*.b",    "*.c",  "a.*.c",
+                                             "a.*.d", "a.b.c", "a.*x.c", "a.b*.c", "*.*.>"};
+  for (const std::string& imported : patterns) {
+    StreamRoute route;
+    route.subject = route.local = imported;
+    for (const std::string& pattern : patterns)
+      CHECK_MESSAGE(route.to_listen_to(pattern) == intersection(pattern, imported), pattern, " ",
+                    imported);
+  }
+}
+
 TEST_CASE("an import waits for its account, and goes with the export") {
   SmallBroker broker(1, with_users());
   Accounts& accounts = broker.broker.accounts;
