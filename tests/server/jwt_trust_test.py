@@ -174,7 +174,9 @@ def case_a_reload_cannot_change_whom_the_server_trusts():
         server.ready()
         for count, (text, name) in enumerate(changes, 1):
             reload(server, text)
-            equal(server.wait_log(r"server.conf:\d+:1: a running server cannot change (\w+)", count)[1], name)
+            # The health check logs the same cause with another prefix.
+            failure = r"Failed to reload .*server.conf:\d+:1: a running server cannot change (\w+)"
+            equal(server.wait_log(failure, count)[1], name)
             equal(answer(server, user_jwt(WREN, JOE)), "PONG")
 
 
