@@ -36,7 +36,11 @@ class BlockEraser {
     BlockReader old;
     const bool is_intact = old.load(bytes, format_, offset, bytes.record_at(offset, format_, true));
     PIPIT_TRY(bytes.status());  // the error may pass, so the other messages must stay
-    if (!is_intact) return false;
+    if (!is_intact) {
+      if (!erasure_of(bytes.at(offset, kMostChecked), format_, offset, erases.front().counted))
+        PIPIT_TRY(wipe_to_next_header(bytes, offset));
+      return false;
+    }
     // A remaining slot may mean that an fsync has failed, and that only the kernel's cache has the erasure.
     bool is_needed = std::ranges::count(owners_, offset) > 0;
     BlockBuilder builder;
@@ -88,6 +92,19 @@ class BlockEraser {
     std::string record;
     std::string marker;  // takes the block's place if `record` does not fit there
   };
+
+  // Without its header a block has no known size, but its other sectors still have whole payloads.
+  Result<void> wipe_to_next_header(FileWindow& bytes, uint64_t offset) {
+    bytes.set_ahead(kPage);
+    uint64_t end = offset;
+    for (; end < offset + kSlotBytes; ++end) {
+      const Bytes rest = bytes.at(end, kMostChecked);
+      if (rest.empty() || read_record(rest, format_, end) || read_batch_header(rest, format_, end))
+        break;
+    }
+    PIPIT_TRY(bytes.status());
+    return write_all(file_, bytes_of(std::string(static_cast<size_t>(end - offset), '\0')), offset);
+  }
 
   Result<void> save(std::vector<Version>& versions) {
     size_t next = 0;

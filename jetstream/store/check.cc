@@ -14,6 +14,7 @@
 #include "jetstream/store/salvage.h"
 #include "jetstream/store/segment_files.h"
 #include "jetstream/store/segment_scan.h"
+#include "jetstream/store/unfinished_erasures.h"
 
 namespace pipit::js::store {
 namespace {
@@ -288,21 +289,11 @@ class Checker {
   }
 
   void note_other_files() {
-    std::set<std::string> known{"checkpoint.a",
-                                "checkpoint.b",
-                                "checkpoint.new",
-                                "spare",
-                                "reserve",
-                                SyncMark::kName,
-                                "scrub",
-                                "room",
-                                "probe",
-                                "imported",
-                                "outbox-stamp",
-                                DefinitionCopies::kName,
-                                Compaction::kName,
-                                Lineage::kName,
-                                RestoredRanges::kName};
+    std::set<std::string> known{
+        "checkpoint.a",    "checkpoint.b",  "checkpoint.new", "spare",
+        "reserve",         SyncMark::kName, "scrub",          "room",
+        "probe",           "imported",      "outbox-stamp",   DefinitionCopies::kName,
+        Compaction::kName, Lineage::kName,  kErasuresName,    RestoredRanges::kName};
     for (const auto& segment : state_.segments) {
       known.insert(SegmentFiles::data_name(segment->id));
       known.insert(SegmentFiles::index_name(segment->id));
@@ -347,7 +338,7 @@ class Checker {
   Vfs& vfs_;
   const bool repair_;
   const MakeDefinition& make_;
-  std::set<StreamId> undefined_;  // streams with messages in the active segment
+  std::set<StreamId> undefined_;             // streams with messages in the active segment
   std::map<StreamId, std::string> configs_;  // of the streams that exist after the active segment
   std::map<StreamId, SequenceSet> erased_;   // by records of the active segment
   CheckReport report_;

@@ -6,6 +6,7 @@
 #include "jetstream/store/checkpoint.h"
 #include "jetstream/store/file_store.h"
 #include "jetstream/store/lineage.h"
+#include "jetstream/store/unfinished_erasures.h"
 
 namespace pipit::js::store {
 namespace {
@@ -260,8 +261,7 @@ std::optional<WriteFailure> FileStore::write_batch(Batch& batch) {
   if (failure && !failure->poisons && reserve_.is_tight() && takes_reserve(batch, failure->error))
     failure = log_.write(write);
   if (failure) return failure;
-  // The deletions are on the disk and stand. What cannot be overwritten now is, before a checkpoint
-  // forgets which bodies they were.
+  // The deletions are on the disk and stand. The store retries what it cannot overwrite now.
   if (!batch.erases.empty()) erase(batch.erases, *batch.segment, batch.offset + batch.bytes.size());
   return {};
 }
@@ -280,8 +280,7 @@ std::optional<WriteFailure> FileStore::begin_segment(Batch& batch) {
   definitions_.release();
   const auto prepare = [&]() -> Result<void> {
     PIPIT_TRY(audit_.commit());
-    PIPIT_TRY(files_.erase(unfinished_));
-    unfinished_.clear();
+    if (!finish_erasures(files_, unfinished_)) PIPIT_TRY(save_erasures(vfs_, unfinished_));
     return keep_poisoned_index(*batch.segment);
   };
   auto prepared = prepare();

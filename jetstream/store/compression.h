@@ -17,6 +17,12 @@ class SegmentWriter;
 // compressed streams. That may include the active one.
 std::set<const Segment*> segments_to_compress(const State& state);
 
+// [with the store's lock] Returns the size of a segment's records and slots (block_erasure.h). The `capacity` of a segment with
+// blocks is the size of its file.
+inline uint64_t occupied_bytes(const Segment& segment) {
+  return segment.format.version == kBlockFormatVersion ? segment.capacity : segment.end;
+}
+
 // True if compression that has saved `saved` bytes, and has left `stored`, justifies slower reads.
 constexpr bool saves_enough(uint64_t saved, uint64_t stored) {
   return saved >= (saved + stored) / 8;

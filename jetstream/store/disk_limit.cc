@@ -8,6 +8,7 @@
 #include <cstddef>
 #include <cstdint>
 
+#include "jetstream/store/compression.h"
 #include "jetstream/store/file_store.h"
 #include "protocol/to_size.h"
 
@@ -59,9 +60,9 @@ void FileStore::weigh_folder() {
     // Nothing can be done yet about the active segment, or one that a snapshot holds.
     if (segment == state_.segments.back() || segment->is_dead(now) != segment->may_go(now))
       continue;
-    taken += segment->end;
+    taken += occupied_bytes(*segment);
     needed += needed_bytes(*segment);
-    if (segment->is_dead(now)) dead_bytes_ += segment->end;
+    if (segment->is_dead(now)) dead_bytes_ += occupied_bytes(*segment);
   }
   // Small messages take more than their counted size, and the limit excludes internal streams.
   const uint64_t base = std::max(needed, limit_of(options_));
@@ -80,8 +81,8 @@ size_t FileStore::most_wasteful_segment(
   size_t worst = all.size();
   double most = 1.0 / 16;
   for (size_t i = 0; i < all.size() && all[i] != written_to_; ++i) {
-    const uint64_t waste = all[i]->end - needed_bytes(*all[i]);
-    const double share = static_cast<double>(waste) / static_cast<double>(all[i]->end);
+    const uint64_t size = occupied_bytes(*all[i]), waste = size - needed_bytes(*all[i]);
+    const double share = static_cast<double>(waste) / static_cast<double>(size);
     if (waste < kPage || share <= most || !is_usable(all[i])) continue;
     worst = i;
     most = share;

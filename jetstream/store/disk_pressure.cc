@@ -10,7 +10,7 @@ namespace pipit::js::store {
 // The first copy also drops batch headers and deletion records, and lets small segments share their files.
 uint64_t copy_gain(const Segment& segment) {
   const uint64_t kept = segment.kept_bytes();
-  if (segment.sorted) return segment.end - kept;
+  if (segment.sorted) return occupied_bytes(segment) - kept;
   // A message's record is about 8 bytes smaller than its counted size.
   const uint64_t records = segment.live_bytes - uint64_t{8} * segment.live;
   return segment.end - std::min(kept, records) + kFileOverhead;
@@ -37,7 +37,7 @@ void DiskPressure::weigh(const State& state, int64_t now_ns) {
     stored += segment->end;
     largest = std::max(largest, segment->end);
     if (segment->is_dead(now_ns))
-      dead_ += segment->end;
+      dead_ += occupied_bytes(*segment);
     else if (uncompressed.contains(segment.get()))
       waste += std::max(segment->end / 2, copy_gain(*segment));
     else if (const uint64_t gain = copy_gain(*segment); gain >= least_gain(*segment))

@@ -24,6 +24,7 @@
 #include "jetstream/store/revocable_file.h"
 #include "jetstream/store/segment_copy.h"
 #include "jetstream/store/segment_scan.h"
+#include "jetstream/store/unfinished_erasures.h"
 
 namespace pipit::js::store {
 namespace {
@@ -97,11 +98,27 @@ Result<void> erase_in_file_set_aside(Vfs& vfs, const Lineage& lineage, const std
 void FileStore::erase(std::span<const Erase> erases, const Segment& active, uint64_t active_end) {
   unfinished_.insert(unfinished_.end(), erases.begin(), erases.end());
   unswept_.insert(unswept_.end(), erases.begin(), erases.end());
-  if (unswept_.empty()) return;
+  if (unswept_.empty() && unfinished_.empty() && !erase_fault_) return;
+  const bool is_retry = erases.empty() || erase_fault_;
+  std::set<std::shared_ptr<Segment>> with_blocks;
+  {
+    const std::lock_guard lock(mutex_);
+    std::erase_if(unfinished_, [&](const Erase& each) {
+      // A released segment has become one of the other files.
+      if (is_retry && std::ranges::count(state_.segments, each.segment) == 0) {
+        unswept_.push_back(each);
+        unswept_.back().segment = nullptr;
+        return true;
+      }
+      if (each.segment->format.version == kBlockFormatVersion) with_blocks.insert(each.segment);
+      return false;
+    });
+  }
   const auto attempt = [&]() -> Result<void> {
-    PIPIT_TRY(files_.erase(unfinished_));
-    unfinished_.clear();
-    return erase_copies(active, active_end);
+    auto finished = finish_erasures(files_, unfinished_);
+    if (!unswept_.empty()) PIPIT_TRY(erase_copies(active, active_end));
+    unswept_.clear();
+    return finished;
   };
   auto done = attempt();
   // An erasure in a compressed block needs space for a slot.
@@ -109,7 +126,12 @@ void FileStore::erase(std::span<const Erase> erases, const Segment& active, uint
     done = attempt();
     reserve_.restore();
   }
-  if (done) unswept_.clear();
+  if (done && is_retry) (void)vfs_.remove(kErasuresName);  // a start may safely repeat them
+  for (const auto& segment : with_blocks) {
+    const uint64_t size = size_of_file(vfs_, SegmentFiles::data_name(segment->id));
+    const std::lock_guard lock(mutex_);
+    segment->capacity = std::max(segment->end, size);  // includes the slots
+  }
   const std::lock_guard lock(mutex_);
   erase_fault_.reset();
   if (!done) erase_fault_ = done.take_error();
@@ -128,7 +150,7 @@ Result<void> FileStore::erase_copies(const Segment& active, uint64_t active_end)
   {
     const std::lock_guard lock(mutex_);
     for (const Erase& each : unswept_)
-      if (each.segment->sorted) moved.emplace(each.stream, each.seq);
+      if (!each.segment || each.segment->sorted) moved.emplace(each.stream, each.seq);
     for (const auto& segment : state_.segments) {
       if (segment.get() == &active) break;
       if (segment->id > wiped_through_) uncut.push_back(segment);

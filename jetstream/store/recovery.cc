@@ -9,6 +9,7 @@
 #include "jetstream/store/lineage.h"
 #include "jetstream/store/segment_scan.h"
 #include "jetstream/store/stream_list.h"
+#include "jetstream/store/unfinished_erasures.h"
 
 namespace pipit::js::store {
 namespace {
@@ -178,6 +179,12 @@ Result<void> FileStore::recover() {
     report_.damaged_tail = true;
     jump_sequences(state_, *active, kSegmentHeader);
   }
+  if (there.contains(kErasuresName)) {
+    const auto saved = load_erasures(vfs_, state_);
+    if (!saved) return saved.error();
+    for (auto* const list : {&unfinished_, &unswept_})
+      list->insert(list->end(), saved.value().begin(), saved.value().end());
+  }
   report_.set_aside = audit_.finish(state_, there);
   if (auto kept = audit_.commit(); !kept && !only_refuses_writes(kept.error())) return kept;
   (void)grow_segments(0, 0);
@@ -221,6 +228,11 @@ Result<void> FileStore::recover() {
   give_up(batch.given_up);
   reserve_.shorten();
   erase({}, *written_to_, committed_end_);
+  // The checkpoint may be older than a segment's slots.
+  for (const auto& segment : state_.segments)
+    if (segment->format.version == kBlockFormatVersion)
+      segment->capacity =
+          std::max(segment->end, size_of_file(vfs_, SegmentFiles::data_name(segment->id)));
   // A large index that the disk could not sort is freed before anything else needs memory.
   if (active->index_bytes > 2 * options_.index_bytes) write_an_index();
   std::unique_lock lock(mutex_);
@@ -383,7 +395,7 @@ Result<void> FileStore::replay(Segment& segment, std::set<StreamId>& changed) {
       if (std::find(known.begin(), known.end(), range) == known.end())
         lost_.emplace_back(id, range);
     }
-  unfinished_ = unswept_ = std::move(erases);  // the next segment begins only after that
+  unfinished_ = unswept_ = std::move(erases);  // begin_segment() finishes or saves them
   return {};
 }
 

@@ -4,6 +4,7 @@
 #include <string>
 
 #include "jetstream/store/checkpoint.h"
+#include "jetstream/store/framed_file.h"
 #include "jetstream/store/record.h"
 #include "jetstream/store/varint.h"
 
@@ -31,15 +32,7 @@ Result<void> RestoredRanges::save(Vfs& vfs) const {
   for (const auto& [stream, range] : streams)
     for (const uint64_t number : {uint64_t{stream}, range.first, range.last})
       put_varint(framed.body, number);
-  const std::string draft = std::string(kPlacePrefix) + kName;
-  auto file = vfs.open(draft, Vfs::Mode::create);
-  if (!file) return file.take_error();
-  PIPIT_TRY(file.value()->truncate(0));
-  PIPIT_TRY(write_all(*file.value(), bytes_of(encode_checkpoint_header(framed) + framed.body), 0));
-  PIPIT_TRY(file.value()->sync());
-  file.value().reset();
-  PIPIT_TRY(vfs.rename(draft, kName));
-  return vfs.sync_names();
+  return replace_framed_file(vfs, kName, framed);
 }
 
 void RestoredRanges::add(StreamId stream, SequenceRange range) {

@@ -1,6 +1,7 @@
 // Proves that blocks make compressed streams small, that only their stores change format, and that erasure, damage, repair and
 // full disks keep their promises for messages that share a block.
 #include <algorithm>
+#include <atomic>
 #include <cstdint>
 #include <map>
 #include <random>
@@ -12,6 +13,7 @@
 #include "jetstream/store/check.h"
 #include "jetstream/store/record_block.h"
 #include "tests/jetstream/store/store_fixture.h"
+#include "tests/sim/failing_vfs.h"
 
 namespace pipit::js::store::compression_test {
 namespace {
@@ -102,7 +104,7 @@ struct Compressed : StoreFixture {
 
   // After much noise LZ4 searches in long steps, until it finds a match. So without message 3 it misses the short repeats of
   // message 4, and the first block grows.
-  void fill_with_a_block_that_grows() {
+  void begin_a_block_that_grows() {
     std::string repeats;
     for (int i = 0; i < 60; ++i) {
       const std::string word = noise(7);
@@ -110,6 +112,9 @@ struct Compressed : StoreFixture {
     }
     for (const std::string& payload : {noise(3900), noise(3900), std::string(200, 'x'), repeats})
       publish(payload);
+  }
+  void fill_with_a_block_that_grows() {
+    begin_a_block_that_grows();
     fill(80);
   }
 };
@@ -304,10 +309,91 @@ TEST_CASE_FIXTURE(Compressed, "an erasure in a block works on a full disk") {
 TEST_CASE_FIXTURE(Compressed, "an erasure overwrites a damaged block") {
   fill();
   const std::string secret = secret_of(5);
-  vfs.bytes(segment_name())[1000] ^= 1;
+  SUBCASE("in its payload") { vfs.bytes(segment_name())[1000] ^= 1; }
+  SUBCASE("in its header") {
+    vfs.bytes(segment_name()).replace(kSegmentHeader + kBatchHeader, 16, 16, '\0');
+  }
   erase(5);
   CHECK_FALSE(has_text(vfs, secret));
   CHECK(unreadable(*store) == kBlockMessages - 1);
+}
+
+// The disk cannot read the first block, and message 5 in it is erased.
+struct BadSector : Compressed {
+  sim::FailingVfs disk{vfs};
+  std::string secret;
+
+  BadSector() {
+    fill();
+    secret = secret_of(5);
+    // The store could not rebuild this index after a power failure.
+    REQUIRE(vfs.open(index_name(), Vfs::Mode::existing).value()->sync().ok());
+    disk.is_bad = [name = segment_name()](const std::string& file, uint64_t begin, uint64_t end) {
+      return file == name && begin <= 1000 && end > 1000;
+    };
+    restart_on_bad_disk();
+    erase(5);
+    REQUIRE(store->erase_fault().has_value());
+  }
+  void restart_on_bad_disk() {
+    store.reset();
+    vfs.power_cut();
+    auto opened = FileStore::open(disk, clock, listener, options);
+    REQUIRE(opened.ok());
+    store = std::move(opened).value();
+  }
+};
+
+TEST_CASE_FIXTURE(BadSector,
+                  "an erasure in an unreadable block stops no other work, and ends later") {
+  const std::string other = secret_of(150);
+  erase(150);
+  CHECK_FALSE(has_text(vfs, other));
+  for (int start = 0; start < 2; ++start) {
+    publish(noise(100'000));  // needs a new segment
+    settle();
+    REQUIRE(listener.errors.empty());
+    restart_on_bad_disk();
+    CHECK(store->erase_fault().has_value());
+  }
+  REQUIRE(has_text(vfs, secret));
+  SUBCASE("the disk recovers") { disk.is_bad = {}; }
+  SUBCASE("the segment is released") {
+    REQUIRE(store->delete_stream(id).ok());
+    sent.clear();
+    settle();
+    restart_on_bad_disk();
+  }
+  store->check_place();
+  CHECK_FALSE(store->erase_fault().has_value());
+  CHECK_FALSE(has_text(vfs, secret));
+  CHECK(size_of_file(vfs, "erasures") == 0);
+  CHECK(unreadable(*store) == 0);
+  store.reset();
+}
+
+TEST_CASE_FIXTURE(Compressed, "the slots of blocks that have grown count against the disk limit") {
+  constexpr uint64_t kBlocks = 45, kMessagesOfEach = 6;
+  static const std::atomic<int64_t> limit{500'000};
+  options.segment_bytes = 2U << 20;
+  restart();
+  const std::string word = noise(3000);
+  for (uint64_t block = 0; block < kBlocks; ++block) {
+    begin_a_block_that_grows();
+    publish(word);  // the repeat makes the block worthwhile
+    publish(word);
+  }
+  compress();
+  options.disk_limit = &limit;
+  restart();
+  const size_t size = vfs.bytes(segment_name()).size();
+  for (uint64_t block = 0; block < kBlocks; ++block) erase(block * kMessagesOfEach + 3);
+  REQUIRE(vfs.bytes(segment_name()).size() > 2 * size);
+  SUBCASE("at once") {}
+  SUBCASE("after a power failure") { cut_power(); }
+  tidy_all();
+  CHECK(vfs.bytes(segment_name()).size() < size * 7 / 6);
+  CHECK(unreadable(*store) == 0);
 }
 
 TEST_CASE_FIXTURE(Compressed, "a damaged sector loses at most 384 messages, and reports them") {
