@@ -53,10 +53,12 @@ if get_option('jetstream')
     suite: 'genuine', protocol: 'tap', timeout: 400)
   test('outbox batches', python, args: [files('outbox_batches_test.py'), pipit], env: python_env,
     suite: 'genuine', protocol: 'tap', timeout: 400)
-  test('outbox replies', python, args: [files('outbox_replies_test.py'), pipit], env: python_env,
-    suite: 'genuine', protocol: 'tap', timeout: 400)
-  test('outbox restarts', python, args: [files('outbox_restart_test.py'), pipit], env: python_env,
-    suite: 'genuine', protocol: 'tap', timeout: 400)
+  outbox_gate = sanitized ? [] : [sync_gate]
+  outbox_env = python_env + (sanitized ? {} : {'SYNC_GATE_SO': sync_gate.full_path()})
+  test('outbox replies', python, args: [files('outbox_replies_test.py'), pipit], env: outbox_env,
+    depends: outbox_gate, suite: 'genuine', protocol: 'tap', timeout: 400)
+  test('outbox restarts', python, args: [files('outbox_restart_test.py'), pipit], env: outbox_env,
+    depends: outbox_gate, suite: 'genuine', protocol: 'tap', timeout: 400)
   test('outbox limits', python, args: [files('outbox_limits_test.py'), pipit], env: python_env, protocol: 'tap',
     timeout: 240)
   test('outbox unordered', python, args: [files('outbox_unordered_test.py'), pipit], env: python_env,

@@ -1,41 +1,74 @@
 #!/usr/bin/env python3
 """Proves that only the hub's stream releases the messages of an outbox, and that mappings keep working.
 
-    outbox_replies_test.py PIPIT [CASE]     $OLD_PIPIT: the previous release
+    outbox_replies_test.py PIPIT [CASE]     $OLD_PIPIT: the previous release; $SYNC_GATE_SO: the target sync_gate
 """
 
+import contextlib
 import os
 
+from tests.leaf.cluster_test import Cluster
 from tests.leaf.external_test import JETSTREAM_HUB, add_stream, numbers
 from tests.leaf.joined import PIPIT, await_links, cases, is_older, leaf_port, meet, spoke_config
-from tests.leaf.outbox_batches_test import ALL, NO_DOMAIN, OTHER, READABLE, importing_hub, send_backlog
-from tests.leaf.outbox_test import edge, state, store, wait_empty
+from tests.leaf.outbox_batches_test import ALL, NO_DOMAIN, OTHER, READABLE, Wire, importing_hub, send_backlog
+from tests.leaf.outbox_test import (
+    READY,
+    backlog,
+    cut,
+    edge,
+    edge_config,
+    reload,
+    state,
+    store,
+    wait_drained,
+    wait_empty,
+)
 from tests.support.jetstream_client import api
+from tests.support.line import Line
 from tests.support.nats_client import NatsClient
-from tests.support.server_process import ServerProcess, Skipped, check, equal, tap, wait_until
+from tests.support.server_process import ServerProcess, Skipped, check, equal, genuine_server, tap, wait_until
+from tests.support.slow_disk import SlowDisk
 
 SUBJECTS = {"subjects": ["telemetry.>"]}
 MAPPING = 'APP { mappings: { "telemetry.a": "moved.a" },'
+MAPPING_OF_ALL = 'APP { mappings: { "telemetry.*": "moved.{{wildcard(1)}}" },'
+MINIMAL = 'publish: ["telemetry.>", "$JS.hub.API.STREAM.LIST", "$JS.hub.API.STREAM.MSG.GET.*"], subscribe: ["_INBOX.>"]'
+SENT = b"HMSG telemetry."
+
+
+def slow_disk():
+    if not os.environ.get("SYNC_GATE_SO"):
+        raise Skipped("SYNC_GATE_SO is not set")
+    return SlowDisk(os.environ["SYNC_GATE_SO"])
+
+
+@contextlib.contextmanager
+def another_edge(port, there, name, subject="telemetry.>", *, domain="domain: desk", binary=PIPIT, more=""):
+    """Yields a client of an edge with one stream."""
+    config = spoke_config(port).replace("spoke", "desk") + f'jetstream {{ store_dir: "@DIR@/js", {domain} }}\n{more}'
+    with ServerProcess(binary, config=config) as desk:
+        await_links(desk)
+        client = NatsClient(desk.port())
+        add_stream(client, name, storage="memory", subjects=[subject])
+        meet(client, there)
+        yield client
 
 
 def fill_the_hub_beside_another_edge(name, domain="domain: desk", desk_binary=PIPIT, **hub):
     """The hub's stream is full in the middle of a batch, and then refuses single messages."""
-    with edge(READABLE, max_msgs=100, discard="new", **hub) as (near, far, here, there, line):
-        config = spoke_config(leaf_port(far)).replace("spoke", "desk") + f'jetstream {{ store_dir: "@DIR@/js", {domain} }}'
-        with ServerProcess(desk_binary, config=config) as desk:
-            await_links(desk)
-            display = NatsClient(desk.port())
-            add_stream(display, name, storage="memory", **SUBJECTS)
-            meet(display, there)
-            wire = send_backlog(near, here, line, ["telemetry.a"])
-            wait_until(lambda: state(near)["sent"] > 100 or wire.count(b"\r\n\r\n100\r\n") >= 4)
-            equal(state(near)["sent"], 100)
-            api(there, "STREAM.UPDATE.telemetry", api(there, "STREAM.INFO.telemetry")["config"] | {"max_msgs": -1})
-            wait_empty(here)
-            equal(numbers(there, "telemetry"), ALL)
-            if hub:
-                check("batch" in wire.ways(), "the outbox has sent no batch")
-                wait_until(lambda: sorted(numbers(display, name)) == ALL)
+    with (
+        edge(READABLE, max_msgs=100, discard="new", **hub) as (near, far, here, there, line),
+        another_edge(leaf_port(far), there, name, domain=domain, binary=desk_binary) as display,
+    ):
+        wire = send_backlog(near, here, line, ["telemetry.a"])
+        wait_until(lambda: state(near)["sent"] > 100 or wire.count(b"\r\n\r\n100\r\n") >= 4)
+        equal(state(near)["sent"], 100)
+        api(there, "STREAM.UPDATE.telemetry", api(there, "STREAM.INFO.telemetry")["config"] | {"max_msgs": -1})
+        wait_empty(here)
+        equal(numbers(there, "telemetry"), ALL)
+        if hub:
+            check("batch" in wire.ways(), "the outbox has sent no batch")
+            wait_until(lambda: sorted(numbers(display, name)) == ALL)
 
 
 def test_another_name():
@@ -74,31 +107,146 @@ def test_a_mapping_to_another_stream():
         with edge(READABLE, binary=binary, hub=JETSTREAM_HUB.replace("APP {", MAPPING)) as (near, _, here, there, line):
             add_stream(there, "moved", subjects=["moved.>"])
             send_backlog(near, here, line, ["telemetry.a"])
-            wait_empty(here)
+            wait_drained(here, len(ALL))
             equal([numbers(there, "moved"), state(near)["repeated"]], [ALL, 0])
 
 
+def check_mapped_subjects(near, here, line, archive):
+    """A timeout would send a message again."""
+    sent = range(300)
+    cut(near, line)
+    backlog(here, 0, len(sent), [f"telemetry.{n}" for n in range(100)])
+    wire = Wire(line)
+    line.heal()
+    wait_empty(here)
+    equal(sorted(numbers(archive, "moved"), key=lambda n: n % 100), sorted(sent, key=lambda n: n % 100))
+    equal([wire.count(SENT), state(near)["repeated"]], [len(sent), 0])
+    check(wire.count(b".API.STREAM.") < 100, "the outbox queries each subject")
+
+
 def test_a_mapping_to_an_import():
-    with edge(binary=PIPIT, hub=importing_hub("service", "moved.>").replace("APP {", MAPPING)) as (_, far, here, __, ___):
-        other = NatsClient(far.port(), **OTHER)
-        add_stream(other, "moved", subjects=["moved.>"])
-        store(here, 0, 50)
-        wait_empty(here)
-        equal(numbers(other, "moved"), list(range(50)))
+    hub = importing_hub("service", "moved.>").replace("APP {", MAPPING_OF_ALL)
+    for binary in (PIPIT, None):
+        with edge(READABLE, MINIMAL, binary=binary, hub=hub) as (near, far, here, _, line):
+            other = NatsClient(far.port(), **OTHER)
+            add_stream(other, "moved", subjects=["moved.>"], max_msg_size=1000)
+            check_mapped_subjects(near, here, line, other)
+            here.request("telemetry.a", b"1" * 2000)
+            wait_until(lambda: state(near)["refused"] == 1)
 
 
 def test_a_mapping_to_another_domain():
+    hub = JETSTREAM_HUB.replace("APP {", MAPPING_OF_ALL)
     for binary in (PIPIT, None):
-        with edge(binary=binary, hub=JETSTREAM_HUB.replace("APP {", MAPPING)) as (_, far, here, there, __):
-            config = spoke_config(leaf_port(far)).replace("spoke", "desk") + 'jetstream { store_dir: "@DIR@/js", domain: desk }'
-            with ServerProcess(PIPIT, config=config) as desk:
-                await_links(desk)
-                archive = NatsClient(desk.port())
-                add_stream(archive, "moved", subjects=["moved.>"])
-                meet(archive, there)
-                store(here, 0, 50)
+        with (
+            edge(READABLE, binary=binary, hub=hub) as (near, far, here, there, line),
+            another_edge(leaf_port(far), there, "moved", "moved.>") as archive,
+        ):
+            check_mapped_subjects(near, here, line, archive)
+
+
+def test_a_mapping_without_evidence_names_the_remedy():
+    with (
+        edge(READABLE, MINIMAL, binary=PIPIT, hub=JETSTREAM_HUB.replace("APP {", MAPPING)) as (near, far, here, there, _),
+        another_edge(leaf_port(far), there, "moved", "moved.>") as archive,
+    ):
+        store(here, 0, 5)
+        wait_until(lambda: "If the hub maps this subject" in str(near.json("/overviewz")["reasons"]))
+        equal(state(near)["sent"], 0)
+        api(there, "STREAM.UPDATE.telemetry", api(there, "STREAM.INFO.telemetry")["config"] | {"subjects": ["telemetry.b"]})
+        wait_empty(here)
+        equal(numbers(archive, "moved"), list(range(5)))
+
+
+def check_that_a_full_stream_misses_nothing(near, here, there, line):
+    wire = Wire(line)
+    store(here, 0, 10)
+    wait_until(lambda: state(near)["sent"] > 5 or wire.count(b"\r\n\r\n5\r\n") >= 4)
+    api(there, "STREAM.UPDATE.telemetry", api(there, "STREAM.INFO.telemetry")["config"] | {"max_msgs": -1})
+    wait_empty(here)
+    equal(numbers(there, "telemetry"), list(range(10)))
+
+
+def test_copies_are_no_evidence_of_a_mapping():
+    full = {"binary": PIPIT, "max_msgs": 5, "discard": "new"}
+    with edge(READABLE, hub=importing_hub("service", "telemetry.>"), **full) as (near, far, here, there, line):
+        add_stream(NatsClient(far.port(), **OTHER), "copies", storage="memory", **SUBJECTS)
+        check_that_a_full_stream_misses_nothing(near, here, there, line)
+    with (
+        edge(READABLE, **full) as (near, far, here, there, line),
+        another_edge(leaf_port(far), there, "copies", "own.a", more='mappings { "telemetry.a": "own.a" }') as display,
+    ):
+        check_that_a_full_stream_misses_nothing(near, here, there, line)
+        check(numbers(display, "copies"), "the other edge has received nothing")
+
+
+@contextlib.contextmanager
+def outbox_beside_another_edge(port, there):
+    with (
+        another_edge(port, there, "telemetry"), Line(port) as line,
+        ServerProcess(PIPIT, config=edge_config(line, READABLE)) as near,
+    ):
+        near.wait_log(READY)
+        yield near, NatsClient(near.port()), line
+
+
+def test_a_stalled_disk_at_the_hub():
+    with slow_disk() as disk, ServerProcess(PIPIT, config=JETSTREAM_HUB, env=disk.env) as far:
+        there = NatsClient(far.ready().port())
+        add_stream(there, "telemetry", **SUBJECTS)
+        with outbox_beside_another_edge(leaf_port(far), there) as (near, here, line):
+            store(here, 0, 30)
+            wait_empty(here)
+            wire = Wire(line)
+            with disk.holding():
+                store(here, 30, 10)
+                for attempt in range(1, 4):
+                    wait_until(lambda n=attempt: state(near)["sent"] > 30 or wire.count(b"STREAM.LIST") >= n)
+                equal(state(near)["sent"], 30)
+            wait_empty(here)
+            equal(numbers(there, "telemetry"), list(range(40)))
+
+
+def test_a_silent_stream_at_a_hub_that_answers_queries():
+    """The mapping simulates the stall: the hub's stream receives nothing, and a stream with the same subjects replies."""
+    with (
+        edge(READABLE, binary=PIPIT, hub=JETSTREAM_HUB.replace("APP {", MAPPING)) as (near, far, here, there, line),
+        another_edge(leaf_port(far), there, "LATEST", "moved.>") as display,
+    ):
+        api(display, "STREAM.UPDATE.LATEST", name="LATEST", storage="memory", subjects=["moved.>", "telemetry.>"])
+        wire = Wire(line)
+        store(here, 0, 1)
+        for attempt in range(1, 5):
+            wait_until(lambda n=attempt: state(near)["sent"] > 0 or wire.count(SENT) >= n)
+        equal(state(near)["sent"], 0)
+        reload(far, far.config.read_text().replace(MAPPING, "APP {"))
+        wait_empty(here)
+        equal(numbers(there, "telemetry"), [0])
+
+
+def test_elections():
+    if not genuine_server():
+        raise Skipped("there is no nats-server")
+    with Cluster() as cluster:
+        there = cluster.client()
+        add_stream(there, "telemetry", num_replicas=3, **SUBJECTS)
+        with outbox_beside_another_edge(cluster.places["leaf"], there) as (near, here, _):
+            for first in (0, 100):
+                backlog(here, first, 100)
+                wait_until(lambda first=first: state(near)["sent"] > first)
+                there.publish("$JS.API.STREAM.LEADER.STEPDOWN.telemetry", reply=b"unheard")
                 wait_empty(here)
-                equal(numbers(archive, "moved"), list(range(50)))
+            found = []
+
+            def read():
+                # Requests get an error or no answer during an election.
+                with contextlib.suppress(OSError, AssertionError), cluster.client() as client:
+                    client.socket.settimeout(10)
+                    found[:] = numbers(client, "telemetry")
+                return len(found) >= 200
+
+            wait_until(read)
+            equal(found, list(range(200)))
 
 
 if __name__ == "__main__":

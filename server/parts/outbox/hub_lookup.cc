@@ -24,6 +24,8 @@ constexpr size_t kMostScanRequests = 20'000, kMostScanBytes = 16u << 20;
 // A hub may fail to answer for kFailingNs, for example during an election. After that, it is not
 // queried for kMuteNs.
 constexpr int64_t kFailingNs = 60 * kNsPerSecond, kMuteNs = 600 * kNsPerSecond;
+// Limits the open queries about other streams, and the replies that wait for them.
+constexpr size_t kMaxUnidentified = 1024;
 
 using JsonMembers = std::map<std::string, proto::JsonText, std::less<>>;
 
@@ -92,6 +94,8 @@ HubLookup::HubLookup(Reactor& home, std::string inbox, HubStreams& streams,
 void HubLookup::set_link(OutboundLeafLink* link) {
   interrupt();
   subject_requests_.clear();
+  identifications_.clear();
+  after_identification_.clear();
   link_ = link;
   if (link != nullptr) replies_.begin_link(link->domain());
   failing_ns_ = mute_until_ns_ = 0;
@@ -117,10 +121,11 @@ void HubLookup::cancel() {
 // ---- Requests.
 
 // Errc::denied: the hub will never answer.
-void HubLookup::ask(Requests& requests, const js::api::Request& request, Then then) {
+void HubLookup::ask(Requests& requests, const js::api::Request& request, Then then,
+                    const std::string& other_domain) {
   const std::string name = "?" + std::to_string(++last_request_);
   requests[name] = std::move(then);
-  const std::string& domain = link_->domain();
+  const std::string& domain = other_domain.empty() ? link_->domain() : other_domain;
   const std::string subject =
       domain.empty() ? request.subject() : request.subject("$JS." + domain + ".API.");
   const LeafLink::Reach reach = link_->reach(subject);
@@ -149,7 +154,9 @@ bool HubLookup::on_answer(std::string_view name, const MessageView& message) {
 }
 
 void HubLookup::complete(std::string_view name, const Result<MessageView>& answer) {
-  Requests& requests = requests_.contains(name) ? requests_ : subject_requests_;
+  Requests& requests = requests_.contains(name)          ? requests_
+                       : identifications_.contains(name) ? identifications_
+                                                         : subject_requests_;
   const auto found = requests.find(name);
   if (found == requests.end()) return;
   const Then then = std::move(found->second);
@@ -182,22 +189,45 @@ void HubLookup::get_last_seq(const std::string& subject, std::function<void(uint
       });
 }
 
-// The subjects of an account's streams do not overlap, so a stream there has received the message through a mapping. The
-// request is one that the edge's user needs anyway, and returns no message.
-void HubLookup::identify_stream(const std::string& stream, std::function<void()> then) {
-  constexpr size_t kMaxOpenRequests = 1024, kMaxNameBytes = 255;
-  if (home_.now_ns() < mute_until_ns_ || subject_requests_.size() >= kMaxOpenRequests ||
-      stream.size() > kMaxNameBytes || stream.find_first_of(" \t\r\n.*>") != stream.npos)
-    return;
-  ask(subject_requests_, js::api::get_message(stream, {.seq = INT64_MAX}),
-      [this, stream, then = std::move(then)](const Result<MessageView>& answer) {
-        using Verdict = ReplyFilter::Verdict;
-        const auto error = answer.ok() ? js::read_api_error(answer.value().payload) : std::nullopt;
-        if (answer.ok() ? error && error->code >= 500 : answer.error().code != Errc::denied) return;
-        const bool is_there = answer.ok() && !(error && error->is(js::JsErr::stream_not_found));
-        replies_.set_verdict(stream, is_there ? Verdict::accepted : Verdict::other_account);
-        then();
-      });
+// The request to the hub is one that the edge's user needs anyway, and returns no message. A message trace would show a mapping
+// directly, but nats-server 2.10 stores the probe, and later versions require the permission to publish to the inbox.
+void HubLookup::identify_stream(const ReplyFilter::Replier& replier, bool is_remote) {
+  using Relation = ReplyFilter::Relation;
+  constexpr size_t kMaxNameBytes = 512;
+  const std::string names = replier.name + replier.domain;
+  if (home_.now_ns() < mute_until_ns_ || replier.name.empty() ||
+      (is_remote && replier.domain.empty()) || names.size() > kMaxNameBytes ||
+      names.find_first_of(" \t\r\n.*>") != names.npos)
+    return replies_.set_relation(replier, Relation::unrelated, {});
+  if (identifications_.size() >= kMaxUnidentified) identifications_.clear();
+  const auto on_result = [this, replier, is_remote](const Result<MessageView>& answer) {
+    const auto error = answer.ok() ? js::read_api_error(answer.value().payload) : std::nullopt;
+    Relation relation = Relation::unrelated;
+    std::vector<std::string> subjects;
+    if (is_remote) {
+      if (answer.ok())
+        if (const auto info = read_stream_info(answer.value().payload, kLookup))
+          subjects = info.value().config.subjects;
+      if (!subjects.empty()) relation = Relation::remote;
+    } else if (answer.ok() ? error && error->is(js::JsErr::stream_not_found)
+                           : answer.error().code == Errc::denied) {
+      if (!replier.domain.empty() && replier.domain == link_->domain())
+        relation = Relation::imported;
+    } else if (answer.ok() && (!error || error->code < 500)) {
+      relation = Relation::sibling;
+    }
+    replies_.set_relation(replier, relation, std::move(subjects));
+    for (const auto& then : std::exchange(after_identification_, {})) then();
+  };
+  ask(identifications_,
+      is_remote ? js::api::stream_info(replier.name)
+                : js::api::get_message(replier.name, {.seq = INT64_MAX}),
+      on_result, is_remote ? replier.domain : std::string());
+}
+
+void HubLookup::after_identification(std::function<void()> then) {
+  if (after_identification_.size() >= kMaxUnidentified) after_identification_.pop_front();
+  after_identification_.push_back(std::move(then));
 }
 
 // False: another lookup would get the same error.
@@ -206,7 +236,6 @@ bool HubLookup::fail_if_temporary(const Error& error) {
       error.api_error == static_cast<uint16_t>(js::JsErr::not_enabled_for_account))
     return false;
   const int64_t now = home_.now_ns();
-  replies_.forget_silences();
   interrupt();
   if (failing_ns_ == 0) failing_ns_ = now;
   if (now - failing_ns_ > kFailingNs) mute_until_ns_ = now + kMuteNs;

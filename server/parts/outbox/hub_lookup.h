@@ -7,6 +7,7 @@
 #pragma once
 #include <cstddef>
 #include <cstdint>
+#include <deque>
 #include <functional>
 #include <map>
 #include <memory>
@@ -59,9 +60,10 @@ class HubLookup : public std::enable_shared_from_this<HubLookup> {
                    std::function<void(const std::string&)> then);
   // Like get_subject(), but reports the subject's newest sequence, or 0. Does nothing if no listed stream has the subject.
   void get_last_seq(const std::string& subject, std::function<void(uint64_t)> then);
-  // Asks whether the link's account at the hub has this stream, passes the verdict to replies(), and calls `then`. Does
-  // nothing if the hub cannot answer at present.
-  void identify_stream(const std::string& stream, std::function<void()> then);
+  // Queries the hub, or the replier's own domain if `is_remote`, and passes the result to replies().
+  void identify_stream(const ReplyFilter::Replier& replier, bool is_remote);
+  // Calls `then` after the next result of identify_stream(). If too many calls wait, the oldest is dropped.
+  void after_identification(std::function<void()> then);
   // `name`: the reply subject after the inbox. Returns false if the message is not a reply to this class.
   bool on_answer(std::string_view name, const MessageView& message);
 
@@ -89,7 +91,8 @@ class HubLookup : public std::enable_shared_from_this<HubLookup> {
 
   void interrupt();
   void begin_searches();
-  void ask(Requests& requests, const js::api::Request& request, Then then);
+  void ask(Requests& requests, const js::api::Request& request, Then then,
+           const std::string& other_domain = {});
   void complete(std::string_view name, const Result<MessageView>& answer);
   bool fail_if_temporary(const Error& error);
   void on_streams(const Result<MessageView>& answer);
@@ -109,6 +112,8 @@ class HubLookup : public std::enable_shared_from_this<HubLookup> {
   int64_t mute_until_ns_ = 0;  // the hub is not asked, because it did not answer for long
   uint64_t last_request_ = 0;
   Requests requests_, subject_requests_;  // of the lookup, and of the get_...() calls
+  Requests identifications_;
+  std::deque<std::function<void()>> after_identification_;
   std::vector<HubStreams::Stream> listed_;
   std::vector<ReplyFilter::Listed> acknowledging_;  // those of `listed_` without no_ack
   ReplyFilter replies_;

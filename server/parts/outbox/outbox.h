@@ -147,7 +147,7 @@ class Outbox final : public LinkOutbox, public std::enable_shared_from_this<Outb
   void add_repeated(size_t count);
   void look_for_late();
   void on_answer(const MessageView& message);
-  bool is_from_hub(const std::string& subject, uint32_t unanswered, const js::PubAckText& receipt,
+  bool is_from_hub(const std::string& subject, const Entry* entry, const js::PubAckText& receipt,
                    const MessageView& message);
   void on_stored(const OutboxWindow::Answer& answer);
   void finish_stored(int64_t sent_ns);

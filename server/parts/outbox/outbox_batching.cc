@@ -61,7 +61,7 @@ void Outbox::on_batch_answer(const MessageView& message) {
   if (kind == Kind::gap) return cut_batch(count);
   const js::PubAckText receipt = js::scan_pub_ack(message.payload);
   if (!receipt.stream.empty() && !receipt.error &&
-      !is_from_hub(batch_subject_, 0, receipt, message))
+      !is_from_hub(batch_subject_, nullptr, receipt, message))
     return;
   if (kind == Kind::end) {
     streams_.set_last_seq(streams_.number_by_name(receipt.stream), receipt.seq);

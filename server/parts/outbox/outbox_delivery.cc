@@ -261,10 +261,9 @@ void Outbox::on_answer(const MessageView& message) {
     answer.stream = streams_.number_by_name(receipt.stream);
     streams_.note_batch_offer(answer.stream, message.payload);
     const Entry* const entry = window_.find(answer.seq);
-    if (entry == nullptr && streams_.has_listed())
-      return lookup_->replies().note_late_reply(receipt, message.payload);
-    if (entry != nullptr &&
-        !is_from_hub(entry->message.subject, entry->unanswered, receipt, message)) {
+    lookup_->replies().note_reply(answer.seq, receipt, message.payload);
+    if (entry == nullptr && streams_.has_listed()) return;
+    if (entry != nullptr && !is_from_hub(entry->message.subject, entry, receipt, message)) {
       streams_.learn(entry->message.subject, answer.stream);
       return;
     }
@@ -282,30 +281,39 @@ void Outbox::on_answer(const MessageView& message) {
   pump_soon();
 }
 
-// `receipt` is the content of `message`, a reply to a message on `subject` that the hub has left `unanswered` so many times.
+// `receipt` is the content of `message`, a reply to `entry` on `subject`. `entry` is null for a batch.
 // If no reply is accepted, the message times out, and the lookup for it lists the streams again.
-bool Outbox::is_from_hub(const std::string& subject, uint32_t unanswered,
+bool Outbox::is_from_hub(const std::string& subject, const Entry* entry,
                          const js::PubAckText& receipt, const MessageView& message) {
   using Verdict = ReplyFilter::Verdict;
-  const Verdict verdict = lookup_->replies().check(subject, receipt, message.payload);
+  const bool awaits_reply = entry != nullptr && entry->state != Entry::State::waiting;
+  const Verdict verdict = lookup_->replies().check(subject, awaits_reply ? entry->message.seq : 0,
+                                                   receipt, message.payload);
   if (verdict == Verdict::accepted) return true;
-  const HubStreams::Stream* const listed = streams_.listed(subject);
-  if (verdict == Verdict::redirected ||
-      (listed != nullptr && unanswered >= 2 && !receipt.error &&
-       lookup_->replies().note_silence(subject, listed->is_standalone, home_.now_ns()))) {
-    // The hub maps the subject to an import or another server, whose stream does not reply to the listed stream's batches.
-    if (listed != nullptr)
+  const bool is_listed = streams_.listed(subject) != nullptr;
+  if (verdict == Verdict::redirected) {
+    if (is_listed)
       streams_.suspend_batches(streams_.number_of(subject), home_.now_ns() + kListAgeNs);
     return true;
   }
-  if (verdict == Verdict::other_name)
-    lookup_->identify_stream(std::string(receipt.stream), [this, to = std::string(message.subject),
-                                                           text = std::string(message.payload)] {
-      MessageView again;
-      again.subject = to;
-      again.payload = text;
-      js::is_fast_reply(to) ? on_batch_answer(again) : on_answer(again);
-    });
+  if (is_listed && awaits_reply && entry->unanswered >= 2) {
+    // A refusal names no domain, so no query finds its stream. It releases nothing, and lets later messages pass.
+    if (receipt.error) return true;
+    set_fault("the hub's stream does not acknowledge messages on " + subject +
+              ", and the outbox ignores the stream that does. If the hub maps this subject, remove "
+              "it from the subjects of the hub's stream");
+  }
+  if (verdict == Verdict::ignored) return false;
+  if (verdict != Verdict::pending)
+    lookup_->identify_stream(ReplyFilter::replier_of(receipt, message.payload),
+                             verdict == Verdict::ask_domain);
+  lookup_->after_identification(
+      [this, to = std::string(message.subject), text = std::string(message.payload)] {
+        MessageView again;
+        again.subject = to;
+        again.payload = text;
+        js::is_fast_reply(to) ? on_batch_answer(again) : on_answer(again);
+      });
   return false;
 }
 

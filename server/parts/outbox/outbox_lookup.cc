@@ -46,7 +46,7 @@ std::map<std::string, uint64_t> Outbox::on_listed() {
 
 // Another lookup begins soon if messages are in doubt.
 void Outbox::on_lookup_failed(const Error& error, int64_t failing_for_ns) {
-  // A failing hub explains the missing replies, so they do not indicate a mapping.
+  // A failing hub explains the missing replies, so is_from_hub() must not report a mapping.
   for (const Entry* const entry : window_.all())
     if (streams_.listed(entry->message.subject) != nullptr)
       window_.find(entry->message.seq)->unanswered = 0;

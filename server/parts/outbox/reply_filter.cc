@@ -1,5 +1,7 @@
 #include "server/parts/outbox/reply_filter.h"
 
+#include <algorithm>
+
 #include "protocol/json_reader.h"
 #include "protocol/subject.h"
 
@@ -7,14 +9,19 @@ namespace pipit {
 namespace {
 
 // `scanned` is a JSON string's raw content within `text`. An escaped quote may have cut it short.
-bool is_scanned_name(std::string_view scanned, std::string_view text, std::string_view name) {
-  if (scanned.find('\\') == scanned.npos) return scanned == name;
+std::string decode_scanned(std::string_view scanned, std::string_view text) {
+  if (scanned.find('\\') == scanned.npos) return std::string(scanned);
   text.remove_prefix(static_cast<size_t>(scanned.data() - text.data()) - 1);
   size_t end = 1;
   while (end < text.size() && text[end] != '"') end += text[end] == '\\' ? 2U : 1U;
   std::string decoded;
   proto::JsonReader(text.substr(0, end + 1), false).read(decoded);
-  return decoded == name;
+  return decoded;
+}
+
+bool is_scanned_name(std::string_view scanned, std::string_view text, std::string_view name) {
+  return scanned.find('\\') == scanned.npos ? scanned == name
+                                            : decode_scanned(scanned, text) == name;
 }
 
 // An error names no domain, and releases no message.
@@ -23,74 +30,97 @@ bool is_outside_domain(const js::PubAckText& reply, std::string_view text,
   return domain && !reply.error && !is_scanned_name(js::scan_pub_ack_domain(text), text, *domain);
 }
 
+bool is_reply_of(const ReplyFilter::Listed& stream, const js::PubAckText& reply,
+                 std::string_view text) {
+  return is_scanned_name(reply.stream, text, stream.name) &&
+         !is_outside_domain(reply, text, stream.domain);
+}
+
+bool stream_covers(const std::vector<std::string>& patterns, std::string_view subject) {
+  return std::ranges::any_of(
+      patterns, [subject](const std::string& each) { return proto::matches(each, subject); });
+}
+
 }  // namespace
 
+ReplyFilter::Replier ReplyFilter::replier_of(const js::PubAckText& reply, std::string_view text) {
+  return {decode_scanned(reply.stream, text), decode_scanned(js::scan_pub_ack_domain(text), text)};
+}
+
+// A sample on one of the stream's own subjects says nothing about mapped subjects.
+bool ReplyFilter::Other::receives_copies() const {
+  return is_sample_shared && !stream_covers(subjects, sample_subject);
+}
+
 void ReplyFilter::begin_link(const std::string& domain) {
-  if (std::exchange(link_domain_, domain) != domain) {
-    set_list({});
-    silences_.clear();
-  }
-  forget_silences();
+  if (std::exchange(link_domain_, domain) != domain) set_list({});
   others_.clear();
 }
 
 void ReplyFilter::set_list(std::vector<Listed> list) {
   list_ = std::move(list);
   is_electing_ = false;
+  for (auto& [replier, other] : others_) {
+    // A slow query may still succeed. An edge that renames its copies must stay known while the hub's stream is stalled.
+    if (other.relation == Relation::unknown)
+      other.is_asked = false;
+    else if (other.relation != Relation::remote || !other.receives_copies())
+      other = {};
+  }
 }
 
-void ReplyFilter::set_verdict(std::string_view stream, Verdict verdict) {
-  constexpr size_t kMaxOthers = 1024;
-  if (others_.size() >= kMaxOthers) others_.clear();
-  others_[std::string(stream)] = verdict;
+void ReplyFilter::set_relation(const Replier& replier, Relation relation,
+                               std::vector<std::string> subjects) {
+  Other& other = others_[replier];
+  other.relation = relation;
+  other.subjects = std::move(subjects);
 }
 
-bool ReplyFilter::note_silence(const std::string& subject, bool is_standalone, int64_t now_ns) {
-  // A leader that has lost its quorum ignores messages, and still answers queries until it steps down.
-  constexpr int64_t kStaleLeaderNs = 60'000'000'000;
-  constexpr size_t kMaxSubjects = 16'384;
-  if (silences_.size() >= kMaxSubjects && !silences_.contains(subject))
-    silences_.erase(silences_.begin());
-  Silence& silence = silences_.try_emplace(subject, Silence{now_ns}).first->second;
-  silence.is_redirected = is_standalone || now_ns - silence.since_ns > kStaleLeaderNs;
-  return silence.is_redirected;
-}
-
-void ReplyFilter::note_late_reply(const js::PubAckText& reply, std::string_view text) {
-  for (const Listed& stream : list_)
-    if (is_scanned_name(reply.stream, text, stream.name) &&
-        !is_outside_domain(reply, text, stream.domain))
-      silences_.clear();
-}
-
-void ReplyFilter::forget_silences() {
-  std::erase_if(silences_, [](const auto& each) { return !each.second.is_redirected; });
+void ReplyFilter::note_reply(uint64_t seq, const js::PubAckText& reply, std::string_view text) {
+  for (auto& [replier, other] : others_)
+    if (const Listed* const listed = other.sample_seq == seq ? find(other.sample_subject) : nullptr;
+        listed != nullptr && is_reply_of(*listed, reply, text))
+      other.is_sample_shared = true;
 }
 
 const ReplyFilter::Listed* ReplyFilter::find(std::string_view subject) const {
   for (const Listed& stream : list_)
-    for (const std::string& pattern : stream.subjects)
-      if (proto::matches(pattern, subject)) return &stream;
+    if (stream_covers(stream.subjects, subject)) return &stream;
   return nullptr;
 }
 
-ReplyFilter::Verdict ReplyFilter::check(const std::string& subject, const js::PubAckText& reply,
-                                        std::string_view text) {
+ReplyFilter::Verdict ReplyFilter::check(const std::string& subject, uint64_t seq,
+                                        const js::PubAckText& reply, std::string_view text) {
+  constexpr size_t kMaxOthers = 1024, kMaxReplyBytes = 2048;
   const Listed* const listed = find(subject);
   if (listed == nullptr)
-    return is_electing_ && is_outside_domain(reply, text, link_domain_) ? Verdict::other_domain
+    return is_electing_ && is_outside_domain(reply, text, link_domain_) ? Verdict::ignored
                                                                         : Verdict::accepted;
+  if (is_reply_of(*listed, reply, text)) return Verdict::accepted;
+  if (text.size() > kMaxReplyBytes) return Verdict::ignored;
+  if (others_.size() >= kMaxOthers) others_.clear();
+  const Replier replier = replier_of(reply, text);
+  Other& other = others_[replier];
   const bool is_outside = is_outside_domain(reply, text, listed->domain);
-  if (!is_outside && is_scanned_name(reply.stream, text, listed->name)) {
-    silences_.erase(subject);
-    return Verdict::accepted;
+  if (other.relation == Relation::sibling) return is_outside ? Verdict::ignored : Verdict::accepted;
+  // A refusal by the listed stream arrives during the query, so each sample gets its own query.
+  if (other.sample_seq == 0 && seq != 0) {
+    other = {};
+    other.sample_seq = seq;
+    other.sample_subject = subject;
   }
-  if (const auto silence = silences_.find(subject);
-      silence != silences_.end() && silence->second.is_redirected)
-    return Verdict::redirected;
-  if (is_outside) return Verdict::other_domain;
-  const auto other = others_.find(reply.stream);
-  return other == others_.end() ? Verdict::other_name : other->second;
+  if (other.relation == Relation::unknown) {
+    if (std::exchange(other.is_asked, true)) return Verdict::pending;
+    return is_outside ? Verdict::ask_domain : Verdict::ask_hub;
+  }
+  const auto is_target = [&](const Other& each) {
+    return seq != 0 && (each.relation == Relation::imported || each.relation == Relation::remote) &&
+           !each.receives_copies() && !stream_covers(each.subjects, subject);
+  };
+  if (reply.error)
+    for (const auto& [known, each] : others_)
+      if (known.name == replier.name && is_target(each)) return Verdict::redirected;
+  return is_target(other) ? Verdict::redirected : Verdict::ignored;
 }
 
 }  // namespace pipit

@@ -3,13 +3,12 @@
 // Every stream that stores the subject replies, including those of other edges. The filter compares the reply's name and domain
 // with the hub's last complete stream list. It accepts every reply for a subject that this list does not cover.
 //
-// A mapping can redirect a listed subject to another stream. A query identifies such a stream in the link's account
-// (set_verdict()). For any other, the only evidence is that the listed stream is available but silent (note_silence()).
+// A mapping can redirect a listed subject to another stream. That stream's replies count only with evidence (Relation), which
+// one query provides. The silence of the listed stream is no evidence, because its disk may be stalled.
 //
 // No I/O. One thread.
 #pragma once
 #include <cstdint>
-#include <functional>
 #include <map>
 #include <optional>
 #include <string>
@@ -28,44 +27,61 @@ class ReplyFilter {
     std::optional<std::string> domain;  // nullopt: unknown
     std::vector<std::string> subjects;
   };
+  struct Replier {
+    std::string name, domain;
+    auto operator<=>(const Replier&) const = default;
+  };
+  // What a query has shown about a replier that is not the listed stream.
+  enum class Relation : uint8_t {
+    unknown,    // the query has no answer yet
+    unrelated,  // it may belong to another edge
+    sibling,    // it is in the link's account, where the subjects of streams do not overlap
+    imported,   // it is in another account, and has the hub's domain
+    remote,     // it is in another domain, so a subject outside its own subjects was mapped
+  };
   enum class Verdict : uint8_t {
     accepted,
-    redirected,  // accepted in place of the listed stream
-    other_domain,
-    other_name,     // the hub has not said yet whether the link's account has that stream
-    other_account,  // or another server with the same domain, or without one
+    redirected,  // accepted from a stream that cannot confirm the listed stream's batches
+    ignored,
+    ask_hub,     // query the link's account for the replier, and call set_relation()
+    ask_domain,  // query the replier's own domain, and call set_relation()
+    pending,     // check the reply again after set_relation()
   };
+
+  // In all functions, `reply` is the result of scanning `text`.
+  static Replier replier_of(const js::PubAckText& reply, std::string_view text);
 
   // A link to the same domain keeps the list, because the hub may be unable to repeat it during an election.
   void begin_link(const std::string& domain);
   void set_list(std::vector<Listed> list);
   // The hub cannot list its streams because a leader is missing. Until set_list(), only replies from its domain count.
   void note_election() { is_electing_ = true; }
-  // For a stream whose verdict was other_name.
-  void set_verdict(std::string_view stream, Verdict verdict);
-  // The listed stream has ignored a message on `subject` repeatedly, although the hub listed it between the attempts. Returns
-  // true if the subject now counts as redirected, which lasts until the listed stream replies.
-  bool note_silence(const std::string& subject, bool is_standalone, int64_t now_ns);
-  // For a reply to a message that is already released. If a listed stream has sent it, all redirections end.
-  void note_late_reply(const js::PubAckText& reply, std::string_view text);
-  // A lookup has failed, so the silence so far proves nothing.
-  void forget_silences();
-
-  // `reply` is the result of scanning `text`.
-  Verdict check(const std::string& subject, const js::PubAckText& reply, std::string_view text);
+  // `subjects`: those of a remote stream.
+  void set_relation(const Replier& replier, Relation relation, std::vector<std::string> subjects);
+  // Call it for each reply to a single message, even if the message `seq` is already released.
+  void note_reply(uint64_t seq, const js::PubAckText& reply, std::string_view text);
+  // `seq`: the message, if the listed stream may still reply to it individually; otherwise 0, which permits no redirection.
+  Verdict check(const std::string& subject, uint64_t seq, const js::PubAckText& reply,
+                std::string_view text);
 
  private:
-  struct Silence {
-    int64_t since_ns = 0;
-    bool is_redirected = false;
+  struct Other {
+    Relation relation = Relation::unknown;
+    bool is_asked = false;
+    std::vector<std::string> subjects;
+    // One message that this stream has acknowledged. If a listed stream also replies to it, this stream only receives copies.
+    uint64_t sample_seq = 0;
+    std::string sample_subject;
+    bool is_sample_shared = false;
+
+    bool receives_copies() const;
   };
 
   const Listed* find(std::string_view subject) const;
 
   std::string link_domain_;
   std::vector<Listed> list_;
-  std::map<std::string, Verdict, std::less<>> others_;  // by stream name
-  std::map<std::string, Silence> silences_;             // by subject
+  std::map<Replier, Other> others_;
   bool is_electing_ = false;
 };
 
