@@ -2,24 +2,28 @@
 """Proves that a restarted outbox searches the hub only for messages that it may have sent, that it distrusts a stale
 bound, and that a search survives reconnects. outbox_once_test.py covers stores that are replaced by a copy.
 
-    outbox_restart_test.py PIPIT [CASE]     $OLD_PIPIT: the previous release
+    outbox_restart_test.py PIPIT [CASE]     $OLD_PIPIT: the previous release; $SYNC_GATE_SO: the target sync_gate
 """
 
 import contextlib
 import os
 import resource
 import shutil
+import subprocess
 
+from tests.jetstream.api.backup_test import restore_backup, take_backup
 from tests.leaf.external_test import JETSTREAM_HUB, add_stream, numbers
 from tests.leaf.joined import PIPIT, alone, cases
 from tests.leaf.outbox_batches_test import READABLE, Wire
 from tests.leaf.outbox_once_test import FORGETS_S, at_hub, keep_disk, let_the_hub_forget, publish_as_others, wait_at_hub
+from tests.leaf.outbox_replies_test import slow_disk
 from tests.leaf.outbox_test import READY, cut, edge_config, kill, start, state, store, wait_empty
 from tests.support.jetstream_client import api
 from tests.support.nats_client import NatsClient
 from tests.support.server_process import ServerProcess, Skipped, check, equal, tap, wait_until
 
 QUERY = b"STREAM.MSG.GET."
+STAMP = "js/jetstream/pipit/outbox-stamp"
 
 
 def stored_bound(client):
@@ -27,13 +31,13 @@ def stored_bound(client):
 
 
 @contextlib.contextmanager
-def offline_backlog(**stream):
+def offline_backlog(env=None, **stream):
     """The hub has message 0. Messages 1 to 10 were never sent."""
     with alone(JETSTREAM_HUB, PIPIT) as (far, line):
         there = NatsClient(far.ready().port())
         add_stream(there, "telemetry", subjects=["telemetry.>"], duplicate_window=int(FORGETS_S * 1e9), **stream)
         # The edge inherits that Python ignores SIGXFSZ.
-        with ServerProcess(PIPIT, config=edge_config(line, READABLE), restore_signals=False) as near:
+        with ServerProcess(PIPIT, config=edge_config(line, READABLE), env=env, restore_signals=False) as near:
             near.wait_log(READY)
             here = NatsClient(near.port())
             store(here, 0, 1)
@@ -79,18 +83,90 @@ def test_a_failed_write_of_the_bound():
         restart_and_check(near, far, there, line)
 
 
-def test_a_disk_snapshot():
-    with offline_backlog() as (near, far, there, line):
-        keep_disk(near)
+def test_the_removal_of_the_stamp_is_durable_before_the_outbox_sends():
+    with slow_disk() as disk, offline_backlog(disk.env) as (near, _, there, line):
+        resource.prlimit(near.pid, resource.RLIMIT_FSIZE, (0, resource.getrlimit(resource.RLIMIT_FSIZE)[1]))
+        disk.set_delay(300)
+        before, seen = disk.syncs(), []
+
+        def on_piece(piece):
+            if b"HMSG telemetry.a" in piece:
+                seen.append([(near.folder / STAMP).exists(), disk.syncs() > before])
+
+        line.on_piece = on_piece
         line.heal()
         wait_at_hub(there, 11)
         kill(near)
-        for file in (near.folder / "js/jetstream/pipit").iterdir():
-            if file.name != "outbox-stamp":
-                file.unlink()
-        shutil.copytree(near.folder / "kept", near.folder / "js", dirs_exist_ok=True, ignore=lambda *_: ["outbox-stamp"])
+        equal(seen[0], [False, True])
+
+
+def send_and_revert_the_disk(near, there, line):
+    keep_disk(near)
+    line.heal()
+    wait_at_hub(there, 11)
+    kill(near)
+    for file in (near.folder / STAMP).parent.iterdir():
+        if file.name != "outbox-stamp":
+            file.unlink()
+    shutil.copytree(near.folder / "kept", near.folder / "js", dirs_exist_ok=True, ignore=lambda *_: ["outbox-stamp"])
+
+
+def test_a_disk_snapshot():
+    with offline_backlog() as (near, far, there, line):
+        send_and_revert_the_disk(near, there, line)
         restart_and_check(near, far, there, line)
         near.wait_log("looks up its whole backlog")
+
+
+def test_a_disk_snapshot_without_its_stamp():
+    with offline_backlog() as (near, far, there, line):
+        send_and_revert_the_disk(near, there, line)
+        publish_as_others(there, 20)
+        (near.folder / STAMP).unlink()
+        restart_and_check(near, far, there, line)
+
+
+def test_a_restored_backup():
+    with offline_backlog() as (near, far, there, line):
+        here = NatsClient(near.port())
+        backup = take_backup(here, "OUTBOX")
+        line.heal()
+        wait_empty(here)
+        near.stop()
+        config = near.config.read_text()
+        near.config.write_text(config.replace(READABLE, ""))
+        near.launch()
+        here = NatsClient(near.ready().port())
+        equal([restore_backup(here, backup.config, backup.data).get("error"), stored_bound(here)], [None, 1])
+        near.stop()
+        near.config.write_text(config)
+        publish_as_others(there, 20)
+        restart_and_check(near, far, there, line)
+
+
+def test_a_repair():
+    """The repair restores messages that the hub has. The outbox must not resend them unreported."""
+    with offline_backlog() as (near, far, there, line):
+        near.stop()
+        segments = {path: data for path in near.folder.rglob("*.seg") if b"telemetry.a" in (data := path.read_bytes())}
+        start(near)
+        send_and_revert_the_disk(near, there, line)
+        line.cut()
+        for path in segments:
+            path.unlink()
+        wait_empty(start(near))
+        near.stop()
+        for path, data in segments.items():
+            path.write_bytes(data)
+        subprocess.run([PIPIT, "check", near.folder / "js", "--repair", "--restore-ambiguous"], capture_output=True, check=True)
+        publish_as_others(there, 20)
+        let_the_hub_forget(far, there)
+        here = start(near)
+        check(state(near)["messages"] >= 10, "the repair has restored nothing")
+        equal(stored_bound(here), api(here, "STREAM.INFO.OUTBOX")["state"]["last_seq"])
+        line.heal()
+        wait_empty(here)
+        equal(at_hub(there), 31 + state(near)["repeated"])
 
 
 def test_a_downgrade():

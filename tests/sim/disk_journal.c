@@ -164,7 +164,7 @@ int renameat(int directory, const char* from, int to_directory, const char* to) 
 
 int unlinkat(int directory, const char* name, int flags) {
   REAL(int, "unlinkat", int, const char*, int);
-  if (!is_store(directory)) return real(directory, name, flags);
+  if (!is_store(directory) || !strcmp(name, "outbox-stamp")) return real(directory, name, flags);
   const int lock = begin(1), result = real(directory, name, flags);
   end(lock, !result, (struct DiskRecord){kDiskRemove, 0, 0, strlen(name)}, name);
   return result;

@@ -91,6 +91,7 @@ def backlog_on_a_read_only_disk(**stream):
 def test_an_outbox_delivers_once():
     with backlog_on_a_read_only_disk() as (near, there, read_only):
         wait_messages(there, "telemetry", 100)
+        near.wait_log("delete the file outbox-stamp")
         kill(near)
         near.launch()
         near.wait_log(READY)

@@ -385,6 +385,7 @@ bool Outbox::notice_read_only_disk() {
   const bool was_read_only = std::exchange(is_read_only_, is_store_read_only(broker_));
   if (was_read_only == is_read_only_) return false;
   if (was_read_only) {
+    bound_.forget_stored();
     change_stream([this](const Result<StreamInfo>& changed) {
       set_unchanged(changed.ok() ? "" : changed.error().text);
     });

@@ -134,6 +134,7 @@ class Outbox final : public LinkOutbox, public std::enable_shared_from_this<Outb
   // outbox_bound.cc
   void load_bound(const std::string& record, uint64_t last_seq);
   void write_consumer(uint64_t bound, std::string_view action, const Then& then);
+  void remove_stamp(const SentBound::Write& write);
   void update_bound(uint64_t next_seq);
   void end_bound_check(uint64_t seq_at_hub);
 

@@ -3,6 +3,8 @@
 #include <utility>
 
 #include "protocol/jetstream/outbox_restored.h"
+#include "server/broker/broker.h"
+#include "server/broker/reactor.h"
 #include "server/client/js_api/stream_records.h"
 #include "server/jetstream_host/setup/outbox_stream.h"
 #include "server/parts/outbox/outbox.h"
@@ -33,9 +35,30 @@ void Outbox::write_consumer(uint64_t bound, std::string_view action, const Then&
                                 .config = write_consumer_config(config),
                                 .action = action}),
       [this, write, then](Result<MessageView> answer) {
-        bound_.end_write(write, answer.ok() && !js::read_api_error(answer.value().payload));
+        if (bound_.must_remove_stamp(answer.ok() && !js::read_api_error(answer.value().payload)))
+          remove_stamp(write);
+        else
+          bound_.end_write(write);
         then(std::move(answer));
       });
+}
+
+// Ends `write` afterwards. The outbox also sends if the removal fails: the hub is the only safe place for the messages of a failing disk.
+void Outbox::remove_stamp(const SentBound::Write& write) {
+  const auto task = [weak = weak_from_this(), &home = home_, folder = bound_.folder(), write] {
+    const Result<void> removed = SentBound::remove_stamp(folder);
+    home.mailbox().post([weak, write, why = removed.ok() ? std::string() : removed.error().text] {
+      const auto self = weak.lock();
+      if (!self || self->stopped_) return;
+      if (!why.empty())
+        self->say(true, "cannot record which messages it sends: " + why +
+                            ". To avoid duplicates, delete the file outbox-stamp in " +
+                            self->bound_.folder() + " before the next start");
+      self->bound_.end_write(write);
+      self->pump_soon();
+    });
+  };
+  if (!broker_.background.try_post(task)) task();
 }
 
 // `next_seq`: as for SentBound::wanted().

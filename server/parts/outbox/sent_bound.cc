@@ -3,19 +3,26 @@
 #include <cstdlib>
 #include <utility>
 
+#include "jetstream/store/disk_vfs.h"
 #include "transport/platform/file.h"
 
 namespace pipit {
+namespace {
+
+constexpr const char* kStampName = "outbox-stamp";
+
+std::string stamp_path_in(const std::string& folder) { return folder + '/' + kStampName; }
+
+}  // namespace
 
 void SentBound::set_store(const std::string& folder, std::string life) {
-  stamp_path_ = folder.empty() ? folder : folder + "/outbox-stamp";
+  folder_ = folder;
   life_ = folder.empty() ? std::string() : std::move(life);
-  // The removal of an earlier record may not be durable either.
-  if (life_.empty() && !folder.empty()) (void)net::remove_file(stamp_path_);
 }
 
 std::string SentBound::record_of(uint64_t bound) const {
-  const auto stamp_ns = life_.empty() ? std::nullopt : net::file_change_time_ns(stamp_path_);
+  const auto stamp_ns =
+      life_.empty() ? std::nullopt : net::file_change_time_ns(stamp_path_in(folder_));
   return stamp_ns ? std::to_string(bound) + ' ' + std::to_string(*stamp_ns) + ' ' + life_ : "";
 }
 
@@ -40,13 +47,27 @@ std::optional<uint64_t> SentBound::wanted(uint64_t next_seq) const {
 SentBound::Write SentBound::begin_write(uint64_t bound) {
   is_writing_ = true;
   stored_ = std::min(stored_, bound);
-  if (!life_.empty() && !net::file_status(stamp_path_))
-    (void)net::write_file(stamp_path_, {}, 0600, net::Sync::no);
+  if (!life_.empty() && !net::file_status(stamp_path_in(folder_)))
+    (void)net::write_file(stamp_path_in(folder_), {}, 0600, net::Sync::no);
   return {++writes_, bound, record_of(bound)};
 }
 
-void SentBound::end_write(const Write& write, bool is_stored) {
-  if (!is_stored && !life_.empty()) (void)net::remove_file(stamp_path_);
+bool SentBound::must_remove_stamp(bool is_stored) const {
+  if (!life_.empty()) return !is_stored;
+  return !folder_.empty() && net::file_status(stamp_path_in(folder_)).has_value();
+}
+
+Result<void> SentBound::remove_stamp(const std::string& folder) {
+  const auto disk = js::store::DiskVfs::open_unlocked(folder);
+  if (!disk) return disk.error();
+  // A missing stamp also needs the fsync, because another outbox may just have removed it.
+  if (auto removed = disk.value()->remove(kStampName);
+      !removed && net::file_status(stamp_path_in(folder)))
+    return removed;
+  return disk.value()->sync_names();
+}
+
+void SentBound::end_write(const Write& write) {
   if (write.number != writes_) return;
   is_writing_ = false;
   stored_ = write.bound;

@@ -7,16 +7,18 @@
 //   a downgrade              Earlier releases replace the metadata when they start.
 //   a restore or a repair    The record names the stream's life.
 //   a copy of the store      The record has the change time of an empty stamp file.
-//   a failed write           The stamp file is deleted, which also works on a full disk.
+//   a failed write           The stamp file is deleted durably, which also works on a full disk.
 // A disk snapshot or a read-only disk leaves no such trace. So the outbox verifies a loaded bound with one query: see
 // select_for_check().
 //
-// One thread. It creates, examines and deletes the stamp file, without an fsync.
+// One thread. It creates and examines the stamp file, without an fsync.
 #pragma once
 #include <algorithm>
 #include <cstdint>
 #include <optional>
 #include <string>
+
+#include "pipit/result.h"
 
 namespace pipit {
 
@@ -34,14 +36,21 @@ class SentBound {
   // Starts with a stream that ends at `last_seq`. Returns the highest sequence that may have been sent.
   uint64_t load(const std::string& record, uint64_t last_seq);
 
-  bool allows(uint64_t seq) const { return seq <= stored_ || life_.empty(); }
+  bool allows(uint64_t seq) const { return seq <= stored_ || (life_.empty() && !is_writing_); }
   void note_sent(uint64_t seq) { sent_ = std::max(sent_, seq); }
   uint64_t sent() const { return sent_; }
   // The bound to write now, if any. `next_seq`: the message to send next; 0: the link is down.
   std::optional<uint64_t> wanted(uint64_t next_seq) const;
   // A write supersedes all earlier ones. After end_write(), the outbox may send up to its bound, even if it has failed.
   Write begin_write(uint64_t bound);
-  void end_write(const Write& write, bool is_stored);
+  // True if remove_stamp() must precede end_write(), because the disk may keep an earlier record.
+  bool must_remove_stamp(bool is_stored) const;
+  void end_write(const Write& write);
+  // The disk is writable again, so the next message needs a new write.
+  void forget_stored() { stored_ = 0; }
+  const std::string& folder() const { return folder_; }
+  // [any thread] Invalidates all records in this store. Waits for an fsync.
+  static Result<void> remove_stamp(const std::string& folder);
 
   // True for the first message after the loaded bound that is older than this outbox. The caller then reads the hub's newest
   // message on its subject, and calls end_check().
@@ -55,7 +64,7 @@ class SentBound {
  private:
   std::string record_of(uint64_t bound) const;
 
-  std::string stamp_path_, life_;
+  std::string folder_, life_;
   uint64_t sent_ = 0, stored_ = 0;
   uint64_t writes_ = 0;
   bool is_writing_ = false;
