@@ -121,11 +121,14 @@ std::pair<StreamId, std::string> InternalStreams::owner_of(StreamId id) {
 }
 
 void InternalStreams::drop(StreamId owner) {
-  const std::lock_guard lock(mutex_);
+  std::unique_lock lock(mutex_);
   load();
   for (auto each = known_.lower_bound({owner, {}});
        each != known_.end() && each->first.first == owner; each = known_.erase(each))
     (void)store_.delete_stream(each->second);
+  lock.unlock();
+  // The rewind may have waited for this stream alone, and then no other stream would end it.
+  if (hold_consumers) (void)hold_consumers(owner);
 }
 
 void InternalStreams::drop_orphans() {

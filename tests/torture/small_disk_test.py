@@ -89,6 +89,19 @@ def test_without_a_reserve_an_interest_stream_keeps_restored_messages():
     rewinds_later("interest")
 
 
+def test_deleting_the_stream_ends_its_rewind():
+    with on_small_disk() as (server, disk):
+        restore_passed_jobs(server, "workqueue")
+        for name in ("reserve", "room"):
+            (disk / STORE / name).unlink()
+        fill_disk(disk)
+        with launch(server) as client:
+            server.wait_log("cannot rewind consumers")
+            (disk / "log").unlink()
+            wait_until(lambda: "error" not in ask_api(client, "STREAM.DELETE.Q"))
+            check(not (disk / STORE / "restored").exists())
+
+
 def test_a_fast_writer_is_not_rejected_and_its_writes_are_counted():
     keys, payload, rounds, window = random.Random(1), bytes(10_000), 500, 10
     with on_small_disk() as (server, _), NatsClient(server.port()) as client:
