@@ -153,10 +153,20 @@ std::vector<ConsumerRef> page_of(std::vector<ConsumerRef> all, uint64_t offset, 
   return all;
 }
 
-// MQTT sessions share a connection, so the sweep of one must not hold back the replies of others.
-void await_sweep(RequestState& state, const ConsumerChange& change) {
+// Calls `respond` when the backlog that a committed change has released is gone.
+void after_sweep(RequestState& state, ConsumerChange change,
+                 std::function<ApiOutcome(ApiCall&, ConsumerChange&)> respond) {
   state.awaited.set_signal(change.swept);
+  // MQTT sessions share a connection, so the sweep of one must not hold back the replies of others.
   state.may_be_overtaken = change.swept != nullptr && state.request.by_server;
+  state.then = [change = std::move(change), respond = std::move(respond)](
+                   ApiCall& next, const Result<void>&) mutable -> ApiOutcome {
+    if (change.swept && *change.swept == Awaited::Event::failed && !next.state.request.by_server)
+      return api_error(JsErr::consumer_store_failed,
+                       "the change has taken effect, but a disk error keeps the consumer's backlog "
+                       "in the stream; the server keeps trying to delete it");
+    return respond(next, change);
+  };
 }
 
 }  // namespace
@@ -165,15 +175,19 @@ ApiOutcome Api::after_commit(ApiCall& call, ConsumerChange change, Respond respo
   RequestState& state = call.state;
   call.consumer = state.consumer = change.state.consumer->name();
   state.awaited.add(change.ticket, change.stream->ack_when);
-  await_sweep(state, change);
-  if (change.swept)
+  state.may_be_overtaken = change.swept != nullptr && state.request.by_server;
+  if (change.swept ||
+      (change.is_tentative && change.stream->config.retention == Retention::interest &&
+       change.before->filter().patterns() != change.state.consumer->filter().patterns()))
     pending_.set(state, kChangesConsumer | kReleasesBacklog);
   else if (change.ticket != 0)
     pending_.set(state, kChangesConsumer);
   state.then = [this, change = std::move(change), respond = std::move(respond)](
-                   ApiCall& next, const Result<void>& committed) mutable {
-    const ApiOutcome failed = consumers_.complete(change, committed);
-    return failed ? failed : respond(next, change);
+                   ApiCall& next, const Result<void>& committed) mutable -> ApiOutcome {
+    if (ApiOutcome failed = consumers_.complete(change, committed)) return failed;
+    if (!change.swept) return respond(next, change);
+    after_sweep(next.state, std::move(change), std::move(respond));
+    return {};
   };
   return {};
 }
@@ -217,19 +231,17 @@ ApiOutcome Api::consumer_create(ApiCall& call) {
     return api_error(JsErr::consumer_identity_mismatch, identity);
   const bool continues = adapt_to_copier(*stream, settings_, request.config);
   ConsumerChange change(stream, stream->consumers->find(request.config.name));
-  if (ApiOutcome fault =
-          consumers_.create(change, std::move(request), call.state.request.by_server))
-    return refuse_later(fault);
-  const bool resets = continues && change.before != nullptr;
+  change.by_server = call.state.request.by_server;
+  change.resets = continues && change.before != nullptr;
+  if (ApiOutcome fault = consumers_.create(change, std::move(request))) return refuse_later(fault);
   uint64_t behind_acknowledged = 0;
-  if (resets)
+  if (change.resets)
     if (ApiOutcome fault = consumers_.reset(change, behind_acknowledged)) return fault;
   return after_commit(
       call, std::move(change),
-      [this, resets, identity = std::move(identity)](ApiCall& next,
-                                                     ConsumerChange& done) -> ApiOutcome {
+      [this, identity = std::move(identity)](ApiCall& next, ConsumerChange& done) -> ApiOutcome {
         ConsumerRef consumer = done.state.consumer;
-        if (done.before != nullptr && !resets) {
+        if (done.before != nullptr && !done.resets) {
           if (!consumers_.look(done.stream, consumer, done.state))
             return api_error(JsErr::consumer_does_not_exist);
           if (const auto& fault = done.state.fault)
@@ -336,9 +348,11 @@ ApiOutcome Api::consumer_delete(ApiCall& call) {
     // The deletion is committed, even if the notes that the consumer has written since cannot be removed.
     if (ApiOutcome fault = consumers_.remove(change, true); fault && change.before->notes() == 0)
       return fault;
-    await_sweep(next.state, change);
     next.state.awaited.add_optional(change.ticket, change.stream->ack_when);
-    next.json.field("success", true);
+    after_sweep(next.state, std::move(change), [](ApiCall& last, ConsumerChange&) {
+      last.json.field("success", true);
+      return ApiOutcome();
+    });
     return {};
   };
   return {};
@@ -380,6 +394,7 @@ ApiOutcome Api::consumer_reset(ApiCall& call) {
   if (ApiOutcome missing = find(call, stream, consumer)) return missing;
   if (defers_for_writes(call)) return {};
   ConsumerChange change(stream, consumer);
+  change.by_server = call.state.request.by_server;
   if (ApiOutcome fault = consumers_.reset(change, request.seq)) return fault;
   return after_commit(
       call, std::move(change), [this, seq = request.seq](ApiCall& next, ConsumerChange& done) {

@@ -28,7 +28,7 @@ bool Awaited::is_over(const CommitWait& commits) {
     if (!outcome) return false;
     if (!outcome->ok() && !commit.is_optional) result_ = std::move(*outcome);
   }
-  return signal_ == nullptr || *signal_;
+  return signal_ == nullptr || *signal_ != Event::pending;
 }
 
 void Awaited::block(CommitWait& commits) {

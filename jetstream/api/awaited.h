@@ -11,8 +11,9 @@ namespace pipit::js {
 
 class Awaited {
  public:
-  // Another thread sets the flag, and then calls CommitWait::wake().
-  using Signal = std::shared_ptr<std::atomic<bool>>;
+  enum class Event : uint8_t { pending, succeeded, failed };
+  // Another thread sets the outcome, and then calls CommitWait::wake().
+  using Signal = std::shared_ptr<std::atomic<Event>>;
 
   // An error in place of the ticket counts as a failed commit.
   void add(const Result<store::Ticket>& ticket, AckWhen when);

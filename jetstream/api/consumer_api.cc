@@ -81,18 +81,28 @@ void announce_change(Shard& shard, const ConsumerChange& change) {
 // [the stream's reactor]
 void signal_when_done(BacklogSweep& sweep, Awaited::Signal signal, CommitWait& commits) {
   if (sweep.is_idle()) return;
-  *signal = false;
-  sweep.when_done([signal = std::move(signal), &commits] {
-    *signal = true;
+  *signal = Awaited::Event::pending;
+  sweep.when_done([signal = std::move(signal), &commits](bool is_gone) {
+    *signal = is_gone ? Awaited::Event::succeeded : Awaited::Event::failed;
     (void)commits.wake();
   });
+}
+
+// True if a consumer with a new start or filter could receive a backlog that another one has released.
+bool may_inherit_backlog(const ConsumerChange& change) {
+  return !change.by_server && change.stream->config.retention == Retention::interest;
+}
+
+Error backlog_remains() {
+  return {Errc::io, 0, "consumer",
+          "a disk error keeps an earlier consumer's backlog in the stream; try again later"};
 }
 
 }  // namespace
 
 Awaited::Signal ConsumerApi::await_releases(const SetupRef& stream) {
   if (stream->config.retention != Retention::interest) return nullptr;
-  auto signal = std::make_shared<std::atomic<bool>>(true);
+  auto signal = std::make_shared<std::atomic<Awaited::Event>>(Awaited::Event::succeeded);
   homes_.run(homes_.of(stream->name()), [stream, signal, &commits = commits_](Shard& shard) {
     if (Stream* const there = shard.find_same(*stream))
       signal_when_done(there->consumers().sweep(), signal, commits);
@@ -129,7 +139,8 @@ std::optional<ApiError> ConsumerApi::apply(
         const uint64_t releases = sweep != nullptr ? sweep->releases() : 0;
         applied->ticket = action(there->consumers());
         if (sweep != nullptr && sweep->releases() != releases) {
-          applied->change.swept = std::make_shared<std::atomic<bool>>(true);
+          applied->change.swept =
+              std::make_shared<std::atomic<Awaited::Event>>(Awaited::Event::succeeded);
           signal_when_done(*sweep, applied->change.swept, commits);
         }
         if (applied->ticket && applied->ticket.value() == 0)
@@ -153,8 +164,16 @@ std::optional<ApiError> ConsumerApi::apply(
   return {};
 }
 
-std::optional<ApiError> ConsumerApi::complete(const ConsumerChange& change,
+std::optional<ApiError> ConsumerApi::complete(ConsumerChange& change,
                                               const Result<void>& committed) {
+  if (change.is_tentative) {
+    ConsumerChange settling(change.stream, change.before);
+    (void)apply(settling, [consumer = change.before, ok = committed.ok()](Consumers& consumers) {
+      consumers.updates().settle(consumer->name(), ok);
+      return store::Ticket{0};
+    });
+    change.swept = settling.swept;
+  }
   if (change.ticket == 0) return {};
   if (committed) {
     if (needs_announcement(change))
@@ -196,8 +215,7 @@ std::optional<ApiError> ConsumerApi::check_room(const ConsumerContext& context,
   return {};
 }
 
-std::optional<ApiError> ConsumerApi::create(ConsumerChange& change, ConsumerConfigRequest request,
-                                            bool by_server) {
+std::optional<ApiError> ConsumerApi::create(ConsumerChange& change, ConsumerConfigRequest request) {
   const SetupRef& stream = change.stream;
   ConsumerConfig& config = request.config;
   const ConsumerContext context{stream->config, settings_.account_limits(),
@@ -217,7 +235,7 @@ std::optional<ApiError> ConsumerApi::create(ConsumerChange& change, ConsumerConf
   }
   if (request.action == ConsumerAction::update) return api_error(JsErr::consumer_does_not_exist);
   // MQTT loads its sessions with such a consumer, so the memory limit must not refuse it.
-  const bool is_own_reader = by_server && !config.is_durable();
+  const bool is_own_reader = change.by_server && !config.is_durable();
   if (auto full = check_room(context, *stream, config)) return full;
   if (auto fault = check_workqueue(*stream, config)) return fault;
   if (config.durable_name.size() > kNameBytesMax || config.name.size() > kNameBytesMax)
@@ -244,7 +262,10 @@ std::optional<ApiError> ConsumerApi::add(ConsumerChange& change, ConsumerConfig 
   ConsumerState& out = change.state;
   out.consumer = consumer;
   const auto is_bound = std::make_shared<bool>(false);
-  if (auto failed = apply(change, [consumer, start, is_bound](Consumers& consumers) {
+  const bool may_inherit =
+      may_inherit_backlog(change) && config.deliver_policy != DeliverPolicy::newest;
+  if (auto failed = apply(change, [=](Consumers& consumers) -> Result<store::Ticket> {
+        if (may_inherit && consumers.sweep().has_failed()) return backlog_remains();
         *is_bound = consumer->rules().is_push() && consumers.is_bound(consumer->rules());
         return consumers.add(consumer, *start, true);
       }))
@@ -294,8 +315,16 @@ std::optional<ApiError> ConsumerApi::update(ConsumerChange& change, ConsumerConf
   const bool is_stored =
       now->config() == old->config() && !old->filter().is_narrowed() &&
       std::ranges::none_of(unsaved_, [&](const auto& each) { return each.lock() == old; });
-  return apply(change,
-               [now, is_stored](Consumers& consumers) { return consumers.update(now, is_stored); });
+  change.is_tentative = !is_stored && !change.by_server && !change.resets && old->notes() != 0 &&
+                        !old->filter().is_narrowed();
+  Consumers::Update kind = is_stored ? Consumers::Update::stored : Consumers::Update::immediate;
+  if (change.is_tentative) kind = Consumers::Update::tentative;
+  const bool may_inherit =
+      may_inherit_backlog(change) && now->filter().patterns() != old->filter().patterns();
+  return apply(change, [=](Consumers& consumers) -> Result<store::Ticket> {
+    if (may_inherit && consumers.sweep().has_failed()) return backlog_remains();
+    return consumers.update(now, kind);
+  });
 }
 
 std::optional<ApiError> ConsumerApi::pause(ConsumerChange& change,
@@ -348,9 +377,12 @@ std::optional<ApiError> ConsumerApi::reset(ConsumerChange& change, uint64_t& seq
   }
   const auto start = start_again(*stream, config, seq);
   if (!start) return api_error(JsErr::consumer_invalid_reset, start.error().text);
-  if (auto failed = apply(change, [consumer, seq, start = start.value()](Consumers& consumers) {
-        return consumers.reset(consumer->name(), seq, start);
-      }))
+  const bool may_inherit = may_inherit_backlog(change) && seq <= before.report.ack_floor.stream;
+  if (auto failed =
+          apply(change, [=, start = start.value()](Consumers& consumers) -> Result<store::Ticket> {
+            if (may_inherit && consumers.sweep().has_failed()) return backlog_remains();
+            return consumers.reset(consumer->name(), seq, start);
+          }))
     return failed;
   out.report.delivered.stream = out.report.ack_floor.stream = seq - 1;
   out.report.waiting = before.report.waiting;

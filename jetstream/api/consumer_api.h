@@ -48,6 +48,10 @@ struct ConsumerChange {
   Awaited::Signal
       swept;  // set when the backlog that the change has released is gone; null: it has released none
   uint64_t release_note = 0;  // from forget()
+  // As in HostMessage. MQTT sessions hide released messages, repeat failed updates, and deliver without waiting for an fsync.
+  bool by_server = false;
+  bool resets = false;        // the caller will call reset() after create()
+  bool is_tentative = false;  // an update that complete() confirms or undoes
 };
 
 struct StreamStats {
@@ -66,12 +70,11 @@ class ConsumerApi {
       : settings_(settings), commits_(commits), homes_(homes), clock_(clock) {}
 
   // Creates or updates a consumer. An empty `request.config.name` gets a generated name. Returns
-  // nothing on success. For `by_server`, see HostMessage.
-  std::optional<ApiError> create(ConsumerChange& change, ConsumerConfigRequest request,
-                                 bool by_server);
+  // nothing on success.
+  std::optional<ApiError> create(ConsumerChange& change, ConsumerConfigRequest request);
   // Call it when the ticket of a change other than remove() has committed or failed. Publishes the advisories and lets a new pull
-  // consumer deliver, or removes a new consumer whose write has failed.
-  std::optional<ApiError> complete(const ConsumerChange& change, const Result<void>& committed);
+  // consumer deliver, or undoes a creation or update whose write has failed. It may set `change.swept`.
+  std::optional<ApiError> complete(ConsumerChange& change, const Result<void>& committed);
   // Adds the uncommitted consumer changes of `stream` to `awaited`; null: those of all streams.
   void await_changes(const StreamSetup* stream, Awaited& awaited);
   // Returns a signal that is set when all backlogs that the stream's consumers have released so far are gone. May be null.

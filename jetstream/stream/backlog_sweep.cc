@@ -12,7 +12,19 @@
 namespace pipit::js {
 
 BacklogSweep::BacklogSweep(Shard& shard, Stream& stream, Interest::Ask ask)
-    : shard_(shard), stream_(stream), ask_(std::move(ask)) {}
+    : shard_(shard),
+      stream_(stream),
+      ask_([this, ask = std::move(ask)](uint64_t seq, std::string_view subject) {
+        const Interest::Need need = ask(seq, subject);
+        if (need != Interest::Need::waiting) running_->has_removals = true;
+        return need;
+      }) {}
+
+// Interest ignores this error. No message has the sequence 0, so the call changes nothing.
+bool BacklogSweep::is_read_only() const {
+  const auto probe = stream_.setup().store->expire(stream_.setup().id, {0, 0});
+  return !probe && store::forbids_writes(probe.error());
+}
 
 store::StreamId BacklogSweep::notes() const {
   const StreamSetup& setup = stream_.setup();
@@ -48,29 +60,34 @@ void BacklogSweep::release(store::SequenceRange range, Interest::Filter filter) 
     round.interest.examine(range);
 }
 
-void BacklogSweep::when_done(std::function<void()> then) {
-  if (is_idle()) return then();
-  (next_ ? next_round() : *running_).waiters.push_back(std::move(then));
+void BacklogSweep::when_done(std::function<void(bool is_gone)> then) {
+  if (is_idle()) return then(true);
+  (next_ ? next_round() : *running_).waiters.push_back({std::move(then)});
 }
 
 void BacklogSweep::abandon() {
   for (const auto& round : {std::exchange(running_, nullptr), std::exchange(next_, nullptr)})
     if (round)
-      for (const auto& then : round->waiters) then();
+      for (const Waiter& each : round->waiters) each.then(true);
 }
 
 bool BacklogSweep::run(RecentMessages& recent, size_t consumers) {
   if (is_idle()) return false;
   const StreamSetup& setup = stream_.setup();
-  if (!setup.store->state_now(setup.id))
-    return true;  // the stream's deletion is pending, and may fail
+  const auto state = setup.store->state_now(setup.id);
+  if (!state) return true;  // the stream's deletion is pending, and may fail
   if (!running_) {
-    if (next_->waiters.empty() && retry_at_ && shard_.clock().now() < retry_at_) return true;
+    if (next_->waiters.empty() && retry_at_ && (shard_.clock().now() < retry_at_ || is_read_only()))
+      return true;
     begin_round(consumers);
   }
   Round& round = *running_;
   Interest& interest = round.interest;
   if (round.waits > 0) return false;
+  // Interest skips the front of the stream even if its removal is not committed yet.
+  if (round.purged != 0 ||
+      state.value().first_seq > setup.store->committed(setup.id).value_or({}).first_seq)
+    round.has_removals = true;
   // Ranges that the disk has failed move to the next round, so that they do not stop this one.
   const auto postpone_failed = [&] {
     for (const Interest::Range& range : interest.take_failed()) {
@@ -90,9 +107,11 @@ bool BacklogSweep::run(RecentMessages& recent, size_t consumers) {
   } else if (interest.awaits_commit()) {
     await(setup.store->state_now(setup.id).value_or(store::StreamState()).ticket);
   } else if (const store::Ticket ticket = std::max(round.purged, interest.last_ticket());
-             ticket != 0 && round.failures == shard_.progress().failures() &&
-             !std::exchange(round.is_committed, true)) {
-    await(ticket);
+             round.has_removals && !std::exchange(round.is_committed, true)) {
+    // A ticket whose failure was already reported cannot be awaited.
+    const bool is_valid = ticket != 0 && round.failures == shard_.progress().failures();
+    await(is_valid ? ticket
+                   : setup.store->state_now(setup.id).value_or(store::StreamState()).ticket);
   } else {
     end_round();
   }
@@ -117,9 +136,10 @@ void BacklogSweep::begin_round(size_t consumers) {
 void BacklogSweep::end_round() {
   const std::unique_ptr<Round> round = std::exchange(running_, nullptr);
   // After a failed write, the store may have taken back any of the removals.
-  const bool is_undone = round->failures != shard_.progress().failures();
+  const bool is_undone =
+      round->has_removals && (round->failures != shard_.progress().failures() || is_read_only());
   if (is_undone) next_round().interest.examine({1, UINT64_MAX});
-  const bool had_failed = std::exchange(has_failed_, is_undone || round->is_incomplete);
+  has_failed_ = is_undone || round->is_incomplete;
   if (has_failed_) {
     retry_at_ = shard_.clock().now() + proto::kSecondNs;
     next_->last_note = std::max(next_->last_note, round->last_note);
@@ -127,11 +147,11 @@ void BacklogSweep::end_round() {
     ConsumerLog(*stream_.setup().store, notes()).drop_sweep_notes(round->last_note);
   }
   // Requests wait for one retry, which usually succeeds on a full disk.
-  for (auto& then : round->waiters) {
-    if (has_failed_ && !had_failed)
-      next_->waiters.push_back(std::move(then));
+  for (Waiter& each : round->waiters) {
+    if (has_failed_ && !std::exchange(each.has_retried, true))
+      next_->waiters.push_back(std::move(each));
     else
-      then();
+      each.then(!has_failed_);
   }
   if (next_) shard_.deliver_soon(stream_);
 }

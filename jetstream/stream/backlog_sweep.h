@@ -27,8 +27,11 @@ class BacklogSweep : public std::enable_shared_from_this<BacklogSweep> {
   void release(store::SequenceRange range, Interest::Filter filter);
   // Counts the calls of release() that have left work to do.
   uint64_t releases() const { return releases_; }
-  // Calls `then` when all earlier releases are committed, perhaps at once. It does not wait for a disk that keeps failing.
-  void when_done(std::function<void()> then);
+  // Calls `then` when all earlier releases are committed, perhaps at once. If the disk fails two rounds, `is_gone` is false, and
+  // the sweep keeps trying.
+  void when_done(std::function<void(bool is_gone)> then);
+  // True while a disk error keeps a released backlog in the stream.
+  bool has_failed() const { return has_failed_; }
   bool is_idle() const { return !running_ && !next_; }
   // [late in a turn] `consumers`: how many the stream has. Returns true if it needs another call after a while, because the disk has
   // failed.
@@ -37,17 +40,22 @@ class BacklogSweep : public std::enable_shared_from_this<BacklogSweep> {
   void abandon();
 
  private:
+  struct Waiter {
+    std::function<void(bool is_gone)> then;
+    bool has_retried = false;
+  };
   struct Round {
     explicit Round(const Interest::Ask& ask) : interest(ask) {}
 
     Interest interest;
-    std::vector<std::function<void()>> waiters;
+    std::vector<Waiter> waiters;
     uint64_t last_note = 0;  // its sequence in the ConsumerLog
     uint64_t failures = 0;   // Progress::failures() when the round began
     int waits = 0;           // for reads and commits
     store::Ticket purged = 0;
     bool covers_all = false;     // a release had no filter
     bool is_incomplete = false;  // the disk has failed to read or to delete messages
+    bool has_removals = false;   // it depends on removals that a failed write can undo
     bool is_committed = false;   // once `waits` is 0
   };
 
@@ -57,6 +65,7 @@ class BacklogSweep : public std::enable_shared_from_this<BacklogSweep> {
   void read(Interest::FarRead wanted);
   void await(store::Ticket ticket);
   void end_wait();
+  bool is_read_only() const;
   store::StreamId notes() const;
 
   Shard& shard_;

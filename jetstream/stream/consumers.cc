@@ -57,15 +57,6 @@ std::vector<std::string> filters_of(const Consumer& consumer) {
   return filters;
 }
 
-bool drops_patterns(const ConsumerFilter& before, const ConsumerFilter& after) {
-  if (after.takes_all()) return false;
-  const std::vector<std::string> patterns = after.patterns();
-  const std::set<std::string_view> kept(patterns.begin(), patterns.end());
-  return before.takes_all() ||
-         std::ranges::any_of(before.patterns(),
-                             [&kept](const std::string& each) { return !kept.contains(each); });
-}
-
 }  // namespace
 
 Consumers::Consumers(Shard& shard, Stream& stream)
@@ -203,7 +194,8 @@ void Consumers::remove_filters(Consumer& consumer) {
 
 bool Consumers::wants(std::string_view subject) const {
   if (is_unread_ ||
-      filters_.find(subject, [subject](const Consumer& each) { return each.takes(subject); }))
+      filters_.find(subject, [subject](const Consumer& each) { return each.takes(subject); }) ||
+      updates_.needs(UINT64_MAX, subject))
     return true;
   if (shard_.need_of_followers(stream(), UINT64_MAX, subject) == Interest::Need::none) return false;
   needs_full_sweep_ = true;
@@ -211,7 +203,8 @@ bool Consumers::wants(std::string_view subject) const {
 }
 
 Interest::Need Consumers::need(uint64_t seq, std::string_view subject) const {
-  if (is_unread_) return Interest::Need::waiting;
+  if (is_unread_ || (!updates_.is_idle() && updates_.needs(seq, subject)))
+    return Interest::Need::waiting;
   Interest::Need need = Interest::Need::none;
   filters_.find(subject, [&](const Consumer& each) {
     need = std::max(need, each.need(seq, subject));
@@ -294,6 +287,7 @@ void Consumers::close() {
   if (sweep_) std::exchange(sweep_, nullptr)->abandon();
   awake_.clear();
   held_.clear();
+  updates_.clear();
   hungry_.clear();
   selective_.clear();
   filters_ = {};
@@ -373,30 +367,18 @@ Result<store::Ticket> Consumers::reset(std::string_view name, uint64_t seq,
   return save(*one, Consumer::Save::awaited);
 }
 
-Result<store::Ticket> Consumers::update(ConsumerRef consumer, bool is_stored) {
+Result<store::Ticket> Consumers::update(ConsumerRef consumer, Update kind) {
   Consumer* const one = find(consumer->name());
   if (one == nullptr)
     return Error{Errc::invalid_argument, 0, "consumer", "the consumer no longer exists"};
   if (std::string fault = one->check_update(*consumer); !fault.empty())
     return Error{Errc::conflict, 0, "consumer", std::move(fault)};
   log_ignored_key(*consumer);
-  if (drops_patterns(one->setup().filter(), consumer->filter())) release(*one);
-  release_skipped();
-  remove_filters(*one);
-  replace_setup(*one, std::move(consumer));
-  add_filters(*one);
-  find_receiver(*one);
-  if (is_stored) return store::Ticket{0};
-  return save(*one, Consumer::Save::awaited);
-}
-
-void Consumers::replace_setup(Consumer& consumer, ConsumerRef setup) {
-  stream().consumers->put(setup);
-  rouse(consumer);
-  auto entry = all_.extract(consumer.name());
-  consumer.update(std::move(setup));
-  entry.key() = consumer.name();
-  all_.insert(std::move(entry));
+  updates_.begin(*one, std::move(consumer), kind == Update::tentative);
+  if (kind == Update::stored) return store::Ticket{0};
+  auto saved = save(*one, Consumer::Save::awaited);
+  if (!saved) updates_.settle(one->name(), false);
+  return saved;
 }
 
 void Consumers::narrow(std::string_view name,
@@ -423,11 +405,13 @@ void Consumers::narrow(std::string_view name,
   }
   // A new setup, because a filter remembers its latest count and its list for the store.
   const ConsumerSetup& old = one->setup();
-  replace_setup(*one, std::make_shared<const ConsumerSetup>(
-                          old.config(), old.created_ns(), old.notes(), old.rules_ref(), patterns));
+  updates_.replace_setup(
+      *one, std::make_shared<const ConsumerSetup>(old.config(), old.created_ns(), old.notes(),
+                                                  old.rules_ref(), patterns));
 }
 
 std::optional<Result<store::Ticket>> Consumers::remove(std::string_view name, bool is_forgotten) {
+  updates_.settle(name, true);
   const auto found = all_.find(name);
   if (found == all_.end()) return {};
   release_skipped();
@@ -635,7 +619,7 @@ void Consumers::search(Consumer& consumer, MessageSearch search) {
 // run() then saves the consumer's state, and finds out what it waits for next.
 void Consumers::give_turn(Consumer& consumer) {
   rouse(consumer);
-  if (!stream_.rolls_up()) (void)consumer.run();
+  if (!stream_.rolls_up() && !updates_.is_tentative(consumer)) (void)consumer.run();
   shard_.turns().end_turn(this, &consumer);
   wake(consumer);
 }
@@ -658,7 +642,7 @@ bool Consumers::run() {
   std::vector<std::string> unused;
   for (Consumer* const each : std::exchange(awake_, {})) {
     each->is_awake() = false;
-    if (held_.contains(each)) continue;
+    if (held_.contains(each) || updates_.is_tentative(*each)) continue;
     const Consumer::Then then = each->run();
     shard_.turns().end_turn(this, each);
     if (then == Consumer::Then::new_one)
@@ -684,7 +668,7 @@ bool Consumers::run() {
   }
   if (lost) {
     for (const auto& [name, each] : all_) {
-      (void)save(*each, Consumer::Save::all);
+      if (!updates_.is_tentative(*each)) (void)save(*each, Consumer::Save::all);
       // The store may also have rolled back the deletions of acknowledged messages.
       if (!keeps_all()) done({1, each->stats().next_seq - 1});
     }

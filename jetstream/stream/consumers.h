@@ -27,6 +27,7 @@
 #include "jetstream/runtime/timer_queue.h"
 #include "jetstream/setup/stream_setup.h"
 #include "jetstream/stream/consumer_subscriptions.h"
+#include "jetstream/stream/consumer_updates.h"
 #include "protocol/instant.h"
 #include "protocol/jetstream/api_errors.h"
 
@@ -57,8 +58,14 @@ class Consumers final : public Receiver, public Consumer::World {
   // begin(). With `is_held`, any consumer does, even if it receives pull requests.
   Result<store::Ticket> add(ConsumerRef consumer, const ConsumerStart& start, bool is_held = false);
   void begin(std::string_view name);
-  // Errc::conflict: the consumer refuses this change now. `is_stored`: the store already has this configuration.
-  Result<store::Ticket> update(ConsumerRef consumer, bool is_stored = false);
+  enum class Update : uint8_t {
+    stored,     // the store already has this configuration
+    immediate,  // it takes effect even if its write fails
+    tentative,  // the caller has to call ConsumerUpdates::settle(), unless update() fails
+  };
+  // Errc::conflict: the consumer refuses this change now.
+  Result<store::Ticket> update(ConsumerRef consumer, Update kind = Update::immediate);
+  ConsumerUpdates& updates() { return updates_; }
   // Gives a consumer a Narrowing, or changes it as NarrowedPatterns::change() does. Writes nothing. With `removed`, it has no
   // effect on a consumer that is not narrowed.
   void narrow(std::string_view name, const std::optional<std::vector<std::string>>& removed,
@@ -130,6 +137,7 @@ class Consumers final : public Receiver, public Consumer::World {
   }
 
  private:
+  friend class ConsumerUpdates;
   using Shared = std::shared_ptr<Consumer>;
 
   // Consumer::World
@@ -163,7 +171,6 @@ class Consumers final : public Receiver, public Consumer::World {
   void count_consumers();
   void add_filters(Consumer& consumer);
   void remove_filters(Consumer& consumer);
-  void replace_setup(Consumer& consumer, ConsumerRef setup);
   void wake_matching();
   bool remove_selective(Consumer& consumer);
   void rouse(Consumer& consumer);
@@ -202,6 +209,7 @@ class Consumers final : public Receiver, public Consumer::World {
   std::vector<Consumer*> selective_;  // they wait for new messages that their filters take
   uint64_t examined_ = 0;             // selective_ has been offered all matches up to here
   bool has_arrived_ = false;          // new messages have not been examined yet
+  ConsumerUpdates updates_{*this};
   FilterIndex<Consumer> filters_;
   // For these consumers, `filters_` has these patterns in place of their stored filters.
   std::map<const Consumer*, std::shared_ptr<NarrowedPatterns>> narrowed_;
@@ -211,8 +219,8 @@ class Consumers final : public Receiver, public Consumer::World {
   mutable bool needs_full_sweep_ = false;
   std::set<Consumer*> remembering_;  // they track individual messages
   TimerQueue<Consumer> timers_;
-  Instant look_at_;    // when to check those for deletions; none: no need
-  Instant looked_at_;  // the earliest time for that check, to limit its cost
+  Instant look_at_;                 // when to check those for deletions; none: no need
+  Instant looked_at_;               // the earliest time for that check, to limit its cost
   uint64_t removals_ = UINT64_MAX;  // of the stream, as have_gone() last saw them
   // The search for deleted messages in the middle of the stream, among those that consumers remember. It runs on
   // another thread, for some thousand messages at a time.

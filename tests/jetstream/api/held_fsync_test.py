@@ -109,24 +109,69 @@ def a_failed_fsync_fails_the_writes():
         equal(api(it.client, "STREAM.INFO.S")["state"]["messages"], 2)
         wait_until(lambda: b"error" not in it.client.request("OTHER.a").data)
         with it.held():
-            repeated = start_unanswered(it, update)  # it looks unchanged, but has to be written
+            repeated = start_unanswered(it, update)
         equal(code(replies(repeated)[0]), None)
 
 
-def a_sweep_outlasts_a_failing_disk():
+def recover(it):
+    it.disk.set_failing(False)
+    wait_until(lambda: b"error" not in it.client.request("OTHER.a").data)
+
+
+def a_failed_update_has_no_effect():
     with rig() as it:
         it.stream("S", retention="interest")
-        # The deletion of a consumer in memory writes nothing, so the fsync that fails is that of its backlog.
-        it.client.run(create("c", mem_storage=True), create("neighbour", filter_subject="S.kept"))
+        it.client.run(create("c", filter_subject="S.old"), create("neighbour", filter_subject="S.new"))
+        it.client.run(("S.new", "new"), *[("S.old", "old")] * 10)
+        before = api(it.client, "CONSUMER.INFO.S.c")["config"]
+        with it.held():
+            waiting = start_unanswered(it, create("c", filter_subject="S.new"))
+            (puller,) = start_unanswered(it, request("CONSUMER.MSG.NEXT.S.c", batch=1))
+            it.disk.set_failing(True)
+        check(code(replies(waiting)[0]))
+        equal(puller.next().data, b"old")
+        check(code(ask_api(it.client, "CONSUMER.PAUSE.S.c", pause_until="2200-01-01T00:00:00Z")))
+        recover(it)
+        for _ in range(2):
+            client = it.connect()
+            equal(api(client, "CONSUMER.INFO.S.c")["config"], before)
+            equal(api(client, "STREAM.INFO.S")["state"]["messages"], 11)
+            it.server.stop(signal.SIGKILL)
+            it.server.launch()
+            it.server.ready()
+
+
+def acks_during_a_filter_update_release_their_messages():
+    with rig() as it:
+        it.stream("S", retention="interest")
+        it.client.run(create("c"))
+        it.client.run(("S.kept", "x"), ("S.old", "x"), ("S.kept", "x"))
+        it.client.start(request("CONSUMER.MSG.NEXT.S.c", batch=1))
+        first = it.client.next()
+        with it.held():
+            waiting = start_unanswered(it, create("c", filter_subject="S.kept"))
+            confirmation = it.client.start((first.reply, ""), ("S.old", "x"))
+        equal(code(replies(waiting)[0]), None)
+        it.client.succeed(confirmation)
+        equal(api(it.client, "STREAM.INFO.S")["state"]["messages"], 1)
+
+
+def a_sweep_outlasts_a_failing_disk(release):
+    with rig() as it:
+        it.stream("S", retention="interest")
+        # A change of a consumer in memory writes nothing, so the fsync that fails is that of its backlog.
+        it.client.run(create("c", mem_storage=True), create("neighbour", filter_subject="S.kept", mem_storage=True))
         it.client.run(*[("S.old", "x"), ("S.kept", "x")] * 10)
         with it.disk.holding():
-            waiting = start_unanswered(it, request("CONSUMER.DELETE.S.c"))
+            waiting = it.client.start(release, create("new", mem_storage=True))
             it.disk.wait_held()
             it.disk.set_failing(True)
-        replies(waiting)
-        it.disk.set_failing(False)
-        wait_until(lambda: b"error" not in it.client.request("OTHER.a").data)
-        equal(json.loads(it.client.run(create("c"))[0].data)["num_pending"], 10)
+        refused = it.client.replies(waiting)
+        refused += it.client.replies(it.client.start(create("neighbour", mem_storage=True)))
+        for reply in refused:
+            check("backlog" in reply.get("error", {}).get("description", ""), reply)
+        recover(it)
+        equal(json.loads(it.client.run(create("new"))[0].data)["num_pending"], 10)
         equal(api(it.client, "STREAM.INFO.S")["state"]["messages"], 10)
 
 
@@ -218,4 +263,9 @@ tap([(case.__name__.replace("_", " "), case) for case in (
     a_new_consumer_is_invisible_until_its_commit, not_found_waits_for_the_deletion, a_failed_fsync_fails_the_writes,
     a_connection_keeps_its_order, a_stream_is_replaced_under_parked_requests, waiting_accounts_occupy_no_threads,
     parked_requests_count_in_the_queue_limit, a_stop_confirms_no_parked_request_and_finishes_its_write,
-    an_account_answers_parked_requests_before_it_loses_jetstream, a_sweep_outlasts_a_failing_disk)])
+    an_account_answers_parked_requests_before_it_loses_jetstream, a_failed_update_has_no_effect,
+    acks_during_a_filter_update_release_their_messages)] +
+    [(f"the sweep of {name} outlasts a failing disk", partial(a_sweep_outlasts_a_failing_disk, release))
+     for name, release in (("a deletion", request("CONSUMER.DELETE.S.c")),
+                           ("a reset", request("CONSUMER.RESET.S.c", seq=21)),
+                           ("a new filter", create("c", mem_storage=True, filter_subject="S.none")))])
