@@ -207,6 +207,37 @@ def test_a_stalled_disk_at_the_hub():
             equal(numbers(there, "telemetry"), list(range(40)))
 
 
+def test_another_edge_widens_its_stream():
+    with slow_disk() as disk, ServerProcess(PIPIT, config=JETSTREAM_HUB, env=disk.env) as far:
+        there = NatsClient(far.ready().port())
+        add_stream(there, "telemetry", **SUBJECTS)
+        with (
+            another_edge(leaf_port(far), there, "LATEST", "telemetry.a") as display, Line(leaf_port(far)) as line,
+            ServerProcess(PIPIT, config=edge_config(line, READABLE)) as near,
+        ):
+            await_links(near)
+            near.wait_log(READY)
+            here, wire = NatsClient(near.port()), Wire(line)
+
+            def send_while_the_hub_stalls(subject, number):
+                queries = wire.count(b"STREAM.INFO.LATEST")
+                with disk.holding():
+                    here.request(subject, b"%d" % number)
+                    wait_until(lambda: number in numbers(display, "LATEST"))
+                    if subject == "telemetry.b":
+                        wait_until(lambda: state(near)["sent"] > number or wire.count(b"STREAM.INFO.LATEST") > queries)
+                    meet(display, here)
+                    equal(state(near)["sent"], number)
+                wait_empty(here)
+
+            for number in range(4):
+                send_while_the_hub_stalls("telemetry.a", number)
+            api(display, "STREAM.UPDATE.LATEST", api(display, "STREAM.INFO.LATEST")["config"] | SUBJECTS)
+            meet(display, there)
+            send_while_the_hub_stalls("telemetry.b", 4)
+            equal(numbers(there, "telemetry"), list(range(5)))
+
+
 def test_a_silent_stream_at_a_hub_that_answers_queries():
     """The mapping simulates the stall: the hub's stream receives nothing, and a stream with the same subjects replies."""
     with (

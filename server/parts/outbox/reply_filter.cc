@@ -103,8 +103,11 @@ ReplyFilter::Verdict ReplyFilter::check(const std::string& subject, uint64_t seq
   Other& other = others_[replier];
   const bool is_outside = is_outside_domain(reply, text, listed->domain);
   if (other.relation == Relation::sibling) return is_outside ? Verdict::ignored : Verdict::accepted;
+  // A sample on the stream's own subjects proves no mapping, and an update may have added `subject` to them.
+  const bool is_sample_stale = stream_covers(other.subjects, other.sample_subject) &&
+                               !stream_covers(other.subjects, subject);
   // A refusal by the listed stream arrives during the query, so each sample gets its own query.
-  if (other.sample_seq == 0 && seq != 0) {
+  if ((other.sample_seq == 0 || is_sample_stale) && seq != 0) {
     other = {};
     other.sample_seq = seq;
     other.sample_subject = subject;
