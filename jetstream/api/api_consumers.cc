@@ -212,6 +212,9 @@ ApiOutcome Api::consumer_create(ApiCall& call) {
     else if (!call.state.request.by_server)
       call.state.follows |= kReleasesBacklog;
   }
+  // Such a consumer writes nothing, so it would outlive the rollback of an update that has freed its filter.
+  if (stream->config.retention == Retention::workqueue && request.config.mem_storage)
+    consumers_.await_changes(stream.get(), call.state.earlier_writes);
   if (defers_for_writes(call)) return {};
   // Limits and the filters of a work queue count pending creations and deletions. So a refusal is final only after the connection's
   // own changes have finished, and is held until the changes of others are committed.

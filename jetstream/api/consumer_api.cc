@@ -315,8 +315,10 @@ std::optional<ApiError> ConsumerApi::update(ConsumerChange& change, ConsumerConf
   const bool is_stored =
       now->config() == old->config() && !old->filter().is_narrowed() &&
       std::ranges::none_of(unsaved_, [&](const auto& each) { return each.lock() == old; });
+  // An outbox updates its consumer's metadata while it sends, and handles a failed write itself.
   change.is_tentative = !is_stored && !change.by_server && !change.resets && old->notes() != 0 &&
-                        !old->filter().is_narrowed();
+                        !old->filter().is_narrowed() &&
+                        !stream->config.metadata.contains(kOutboxKey);
   Consumers::Update kind = is_stored ? Consumers::Update::stored : Consumers::Update::immediate;
   if (change.is_tentative) kind = Consumers::Update::tentative;
   const bool may_inherit =

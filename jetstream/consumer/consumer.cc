@@ -316,7 +316,12 @@ void Consumer::advised(const std::vector<uint64_t>& seqs, bool is_safe) {
 
 void Consumer::plan(Instant at) { next_at_ = earlier(next_at_, at); }
 
-Consumer::Then Consumer::run() {
+Consumer::Then Consumer::run(bool may_deliver) {
+  if (!may_deliver) [[unlikely]] {
+    next_at_ = waiting_.sweep(false, world_.now(), place(), *this).next_at;
+    if (config().is_push()) beat();
+    return Then::wait;
+  }
   next_at_ = {};
   count_memory();
   const size_t bytes_of_each = DeliveryState::kBytesOfPending +

@@ -141,8 +141,9 @@ class Consumer final : private PullQueue::Wire {
     match,    // it waits for a new message that matches its filters
     expire,   // its inactive_threshold has passed
   };
-  // Delivers as many messages as its limits allow. Call it late in a turn.
-  Then run();
+  // Delivers as many messages as its limits allow. Call it late in a turn. Without `may_deliver`, it only sends heartbeats
+  // and ends expired pull requests.
+  Then run(bool may_deliver = true);
   Instant next_at() const { return next_at_; }
   bool takes(std::string_view subject) const { return filter().takes(subject); }
   // After Then::match: the consumer has nothing to deliver up to this sequence.

@@ -642,7 +642,12 @@ bool Consumers::run() {
   std::vector<std::string> unused;
   for (Consumer* const each : std::exchange(awake_, {})) {
     each->is_awake() = false;
-    if (held_.contains(each) || updates_.is_tentative(*each)) continue;
+    if (held_.contains(each)) continue;
+    if (updates_.is_tentative(*each)) {
+      (void)each->run(/*may_deliver=*/false);
+      timers_.set(*each, each->next_at().ns());
+      continue;
+    }
     const Consumer::Then then = each->run();
     shard_.turns().end_turn(this, each);
     if (then == Consumer::Then::new_one)

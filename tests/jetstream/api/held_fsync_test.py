@@ -141,6 +141,37 @@ def a_failed_update_has_no_effect():
             it.server.ready()
 
 
+def a_failed_update_leaves_no_overlap_in_a_work_queue():
+    with rig() as it:
+        it.stream("S", retention="workqueue")
+        it.client.run(create("c", filter_subject="S.a"))
+        with it.held():
+            waiting = start_unanswered(it, create("c", filter_subject="S.b"))
+            waiting += start_unanswered(it, create("d", filter_subject="S.a", mem_storage=True))
+            it.disk.set_failing(True)
+        check(all(map(code, replies(waiting))))
+        recover(it)
+        equal(api(it.client, "CONSUMER.NAMES.S")["consumers"], ["c"])
+
+
+def heartbeats_continue_during_an_update():
+    with rig() as it:
+        it.stream("S")
+        pushed, puller = it.connect(), it.connect()
+        pushed.subscribe("to")
+        pushed.flush()
+        push = {"deliver_subject": "to", "idle_heartbeat": 10**8}
+        it.client.run(create("push", **push), create("pull"))
+        puller.start(request("CONSUMER.MSG.NEXT.S.pull", batch=1, expires=10**12, idle_heartbeat=10**8))
+        puller.next()
+        with it.held():
+            start_unanswered(it, create("push", description="new", **push), create("pull", description="new"))
+            for client in (pushed, puller):
+                client.flush()
+                client.kept.clear()
+                equal([client.next().status for _ in range(3)], [b"100 Idle Heartbeat"] * 3)
+
+
 def acks_during_a_filter_update_release_their_messages():
     with rig() as it:
         it.stream("S", retention="interest")
@@ -264,6 +295,7 @@ tap([(case.__name__.replace("_", " "), case) for case in (
     a_connection_keeps_its_order, a_stream_is_replaced_under_parked_requests, waiting_accounts_occupy_no_threads,
     parked_requests_count_in_the_queue_limit, a_stop_confirms_no_parked_request_and_finishes_its_write,
     an_account_answers_parked_requests_before_it_loses_jetstream, a_failed_update_has_no_effect,
+    a_failed_update_leaves_no_overlap_in_a_work_queue, heartbeats_continue_during_an_update,
     acks_during_a_filter_update_release_their_messages)] +
     [(f"the sweep of {name} outlasts a failing disk", partial(a_sweep_outlasts_a_failing_disk, release))
      for name, release in (("a deletion", request("CONSUMER.DELETE.S.c")),
