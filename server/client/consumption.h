@@ -184,7 +184,7 @@ class Consumption : public std::enable_shared_from_this<Consumption> {
   ConsumerConfig config_;                                // of the first ordered consumer
   int silent_looks_ = 0;   // calls of look_after() since a message or status has arrived
   bool may_skip_ = false;  // max_bytes could skip a message, so omit it while `reading_`
-  uint64_t round_ = 0;  // incremented to abandon the open requests and ignore their responses
+  uint64_t round_ = 0;     // incremented to abandon the open requests and ignore their responses
   uint64_t consumer_seq_ = 0;    // of the last message
   uint64_t stream_seq_ = 0;      // all messages up to this sequence were delivered
   StoredTime stored_at_;         // of the latest message that the stream is known to have had

@@ -49,10 +49,9 @@ class ServerPool {
   const ConnectOptions& options_;
   Random random_;
   std::deque<Known> servers_;
-  size_t left_;  // attempts left in this round
-  int64_t rounds_ =
-      -1;           // failed since the last connection; the initial round is not a reconnect
-  int pauses_ = 0;  // since the last stable connection
+  size_t left_;          // attempts left in this round
+  int64_t rounds_ = -1;  // failed since the last connection; the initial round is not a reconnect
+  int pauses_ = 0;       // since the last stable connection
   bool was_short_ = false;  // a connection has ended, and none was stable since
 };
 
