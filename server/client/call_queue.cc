@@ -88,11 +88,11 @@ CallQueue::Put CallQueue::put(const Outgoing& out, std::unique_ptr<Command::Othe
   return Put::done;
 }
 
-CallQueue::Put CallQueue::put(std::unique_ptr<Command::Other>& other, size_t size) {
+CallQueue::Put CallQueue::put(std::unique_ptr<Command::Other>& other, size_t size, size_t beyond) {
   size += own_size(other.get());
   const std::lock_guard lock(mutex_);
   if (sealed_) return Put::over;
-  if (!can_add(size, 0)) return Put::full;
+  if (!can_add(size, beyond)) return Put::full;
   Command command;
   command.size = size;
   command.other = std::move(other);

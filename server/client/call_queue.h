@@ -93,6 +93,8 @@ struct SubscriptionState : std::enable_shared_from_this<SubscriptionState> {
   uint64_t sid = 0;                         // socket clients only
   uint32_t waiting = 0;                     // messages in the inboxes
   uint64_t called = 0;                      // calls of the callback so far
+  // It ignores its own client until CallQueue::taken_bytes() has reached this, because those publishes came before it.
+  uint64_t earlier_calls_end = 0;
   uint64_t drain_number = 0;  // of the RequestOrder that waits for the end of drain(); 0: none
   bool live = false;          // it is currently subscribed
   bool paused = false;
@@ -142,6 +144,8 @@ struct Command {
     std::optional<RequestOrder> request;
     std::shared_ptr<FenceEnd> fence;
     std::shared_ptr<SubscriptionState> drain;  // with a `request` of that kind
+    uint64_t api_request =
+        0;  // the number of a pending request that has yet to enter the ApiWindow
     uint64_t published_before = 0;  // over a socket: RemoteState::published() at the call
   };
   proto::Message message;  // of a publish or request
@@ -170,7 +174,7 @@ class CallQueue {
   // may exceed its limit.
   Put put(const Outgoing& out, std::unique_ptr<Command::Other>& other, size_t beyond = 0);
   // [any thread] Adds a call without a message. `size`: bytes that it holds besides the call itself.
-  Put put(std::unique_ptr<Command::Other>& other, size_t size);
+  Put put(std::unique_ptr<Command::Other>& other, size_t size, size_t beyond = 0);
   // [any thread] Whether there is room for one more call with a message of `size` bytes.
   bool has_room(size_t size) const;
   // [any thread] Bytes that the reactor has taken so far. Changes whenever room becomes free.
@@ -179,6 +183,13 @@ class CallQueue {
   uint64_t bytes() const {
     const uint64_t taken = taken_bytes();  // read first, so that it cannot exceed sent_bytes_
     return sent_bytes_.load(std::memory_order_relaxed) - taken;
+  }
+
+  // [reactor] Call this after queuing a publish of the reactor's own thread, whose later calls must not overtake it.
+  void note_home_publish() { home_publishes_end_ = sent_bytes_.load(std::memory_order_relaxed); }
+  // [reactor] The value of taken_bytes() at which these publishes have run; 0 if none is queued.
+  uint64_t home_publishes_end() const {
+    return home_publishes_end_ > done_bytes_ ? home_publishes_end_ : 0;
   }
 
   // [reactor] The number of calls in the queue.
@@ -222,7 +233,7 @@ class CallQueue {
 
   // Only the reactor uses the members below.
   alignas(net::kCacheLine) net::SlabRef texts_;
-  uint64_t done_bytes_ = 0;
+  uint64_t done_bytes_ = 0, home_publishes_end_ = 0;
   std::atomic<uint64_t> taken_bytes_{0};  // done_bytes_, for other threads
 };
 

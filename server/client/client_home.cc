@@ -149,6 +149,7 @@ void ClientHome::run_command(Command& command) {
   if (other == nullptr) return send_command(command);
   if (other->subscribe != nullptr) return subscribe(other->subscribe);
   if (other->fence != nullptr) return add_fence(std::move(other->fence), 0);
+  if (other->api_request != 0) return send_to_api(command, other->api_request);
   RequestOrder& order = *other->request;
   switch (order.kind) {
     case RequestOrder::Kind::request:

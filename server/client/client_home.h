@@ -145,6 +145,8 @@ class ClientHome {
   // Whether a retained message may keep the buffer of `entry`, instead of being copied.
   bool may_pin(const Inbox::Entry& entry) const;
   void send_request(Command& command);
+  // Passes the pending request `number` through api_window_.
+  void send_to_api(Command& command, uint64_t number);
   // Registers a request. Returns false if the client cannot subscribe to its replies.
   bool expect_reply(RequestOrder order);
   uint64_t number_of(std::string_view reply_subject) const;

@@ -256,6 +256,7 @@ Result<std::shared_ptr<SubscriptionState>> ClientLink::subscribe(
     if (auto done = client->check_call(kWhere); !done.ok()) return done.take_error();
     if (!count(*state)) return surplus();
     state->of_handler = in_handler;
+    state->earlier_calls_end = calls_.home_publishes_end();
     client->subscribe(state);
     return state;
   }
@@ -582,7 +583,7 @@ Result<void> ClientLink::start_drain(const std::shared_ptr<SubscriptionState>& s
                    "the subscription is already closed or draining"};
   }
   order.on_reply.register_in(callbacks_);
-  if (here() && (CallbackScope::here() || calls_.count() == 0)) {
+  if (here() && (CallbackScope::here() ? calls_.home_publishes_end() == 0 : calls_.count() == 0)) {
     client->begin_drain(*state, std::move(order));
     change(state);
     return {};

@@ -207,7 +207,8 @@ class ClientLink : public std::enable_shared_from_this<ClientLink> {
   CallQueue& calls() { return calls_; }
   // Queues a publish of the reactor's thread after the earlier calls. Threads that publish without a pause may keep the queue
   // full, so with `uses_reserve` it may grow to twice its limit.
-  Result<void> publish_later(const Outgoing& out, const char* where, bool uses_reserve = true);
+  Result<void> publish_later(const Outgoing& out, const char* where, bool uses_reserve = true,
+                             std::unique_ptr<Command::Other> other = nullptr);
   // Call this after taking commands from the queue: wakes threads that wait for room.
   void made_room();
   // Takes the changes made by close_subscription() and close_after() since the last call.

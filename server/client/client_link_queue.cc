@@ -22,11 +22,12 @@ void ClientLink::call_home() {
   if (!doorbell_->ring(shared_from_this())) end(proto::CloseReason::server_shutdown);
 }
 
-Result<void> ClientLink::publish_later(const Outgoing& out, const char* where, bool uses_reserve) {
-  std::unique_ptr<Command::Other> plain;
-  if (calls_.put(out, plain, uses_reserve ? limits_->max_pending.load() : 0) !=
+Result<void> ClientLink::publish_later(const Outgoing& out, const char* where, bool uses_reserve,
+                                       std::unique_ptr<Command::Other> other) {
+  if (calls_.put(out, other, uses_reserve ? limits_->max_pending.load() : 0) !=
       CallQueue::Put::done)
     return busy_error(where);
+  if (here()) calls_.note_home_publish();
   return {};
 }
 
@@ -49,8 +50,10 @@ Result<void> ClientLink::send_message(const Outgoing& out, std::unique_ptr<Comma
 Result<void> ClientLink::send_other(std::unique_ptr<Command::Other> other, size_t size,
                                     std::chrono::milliseconds timeout, const char* where) {
   note_position(other.get());
+  // The home cannot wait for room. Each subscription drains only once, which limits the excess.
+  const size_t beyond = other->drain != nullptr && here() ? SIZE_MAX / 4 : 0;
   for (std::optional<Clock::time_point> deadline;;) {
-    const CallQueue::Put put = calls_.put(other, size);
+    const CallQueue::Put put = calls_.put(other, size, beyond);
     if (put == CallQueue::Put::done) break;
     PIPIT_TRY(wait_for_room(put, size, timeout, deadline, where));
   }

@@ -253,6 +253,9 @@ Delivered InprocClient::deliver(const router::SubRef& ref, const proto::Message&
   SubscriptionRecord* const sub = wanted(ref, message.subject, origin_cid);
   if (sub == nullptr) return Delivered::no;
   SubscriptionState& state = *states_[sub->slot];
+  if (state.earlier_calls_end != 0 && origin_cid == cid() &&
+      link_->calls().taken_bytes() < state.earlier_calls_end) [[unlikely]]
+    return Delivered::no;
   if (&route(state, message.subject) == &priority_inbox_)
     return deliver_priority(*sub, message, slab, origin_cid);
   if (late_ != nullptr && keep_late(ref, *sub, message)) return Delivered::yes;

@@ -94,19 +94,22 @@ void ClientHome::forget(uint64_t number) {
 
 void ClientHome::send_request(Command& command) {
   if (command.other->request->is_cancelled()) return;
-  const proto::Message& message = command.message;
   const uint64_t number = command.other->request->number;
   const bool to_api = command.other->request->to_api;
   if (!expect_reply(std::move(*command.other->request)))
     return settle(number, Errc::exhausted, proto::err::kMaxSubscriptions.data());
-  if (to_api) {
-    const ApiWindow::Turn turn = api_window_.enter(
-        number, {.subject = message.subject, .reply = message.reply, .bytes = message.body()},
-        link_->limits().max_pending);
-    if (turn == ApiWindow::Turn::never) settle(number, Errc::slow_consumer, kWindowIsFull);
-    if (turn != ApiWindow::Turn::now) return;
-  }
+  if (to_api) return send_to_api(command, number);
   send_command(command);
+}
+
+void ClientHome::send_to_api(Command& command, uint64_t number) {
+  if (!is_pending(number)) return;
+  const proto::Message& message = command.message;
+  const ApiWindow::Turn turn = api_window_.enter(
+      number, {.subject = message.subject, .reply = message.reply, .bytes = message.body()},
+      link_->limits().max_pending);
+  if (turn == ApiWindow::Turn::never) settle(number, Errc::slow_consumer, kWindowIsFull);
+  if (turn == ApiWindow::Turn::now) send_command(command);
 }
 
 Result<void> ClientHome::request(const Outgoing& out, RequestOrder order, const char* where) {
@@ -118,6 +121,13 @@ Result<void> ClientHome::request(const Outgoing& out, RequestOrder order, const 
     const bool to_api = order.to_api;
     if (!expect_reply(std::move(order)))
       return Error{Errc::exhausted, 0, where, std::string(proto::err::kMaxSubscriptions)};
+    // The window sends its requests directly, so this one enters it only after the queued publishes.
+    if (to_api && link_->calls().home_publishes_end() != 0) {
+      auto other = std::make_unique<Command::Other>();
+      other->api_request = number;
+      make_due();
+      return link_->publish_later(out, where, true, std::move(other));
+    }
     const ApiWindow::Turn turn =
         to_api ? api_window_.enter(number, out, link_->limits().max_pending) : ApiWindow::Turn::now;
     if (turn == ApiWindow::Turn::never) return Error{Errc::slow_consumer, 0, where, kWindowIsFull};
