@@ -33,7 +33,7 @@ class ClientHome {
   // The Client's calls on the home thread. The link has validated their arguments.
   virtual Result<void> publish(const Outgoing& out, const char* where) = 0;
   virtual void subscribe(const std::shared_ptr<SubscriptionState>& state) = 0;
-  // Applies a close(), drain() or close_after() of the subscription.
+  // Applies a close(), drain() or close_after() of the subscription, or the end of its priority.
   virtual void change(SubscriptionState& state) = 0;
   virtual std::vector<std::shared_ptr<SubscriptionState>> live_subscriptions() const = 0;
   Result<void> request(const Outgoing& out, RequestOrder order, const char* where);

@@ -18,7 +18,7 @@ struct ClientInbox : Inbox {
     return pulls && reply.starts_with(js::kAckPrefix) ? &pulled_bytes : nullptr;
   }
   size_t unasked_bytes() const { return bytes() - reply_bytes - pulled_bytes; }
-  // All consumers of a client pause together, including those of workers. So plain messages count only if push consumers deliver some.
+  // All consumers of an inbox pause together, and then take turns. So plain messages count only if push consumers deliver some.
   size_t consumer_backlog() const { return has_push_consumer ? bytes() : pulled_bytes; }
 
   size_t reply_bytes = 0, pulled_bytes = 0;

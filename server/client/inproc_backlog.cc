@@ -24,7 +24,7 @@ void InprocClient::limit_backlog() {
 void InprocClient::pause_publisher(const Origin& publisher) {
   if (closing_) return;
   if (std::exchange(has_filled_priority_, false))
-    return void(awaiting_priority_.pause(reactor_, origin(), publisher));
+    return void(awaiting_priority_.pause(reactor_, priority_inbox_of(origin()), publisher));
   if (!backlog_.pauses_publishers()) return void(paused_.pause(reactor_, origin(), publisher));
   if (awaiting_callbacks_.pause(reactor_, origin(), publisher)) stats_.count_stall();
   Endpoint* const source = publisher.cid != 0 && publisher.reactor == reactor_.index()
@@ -83,13 +83,15 @@ void InprocClient::wait_for_link(const Origin& receiver) {
   ++reactor_.counters().stalled_clients;
   ++full_inboxes_;
   awaited_.push_back(receiver);
+  awaited_.back().cid &= ~kOfPriorityInbox;
   pauses().pause(Pause::full_inbox);
 }
 
 void InprocClient::link_has_room(const Origin& receiver) {
   if ((receiver.cid & kOfLink) != 0) return Endpoint::link_has_room(receiver);
   ahead_ = 0;
-  if (const auto found = std::ranges::find(awaited_, receiver.cid, &Origin::cid);
+  if (const auto found =
+          std::ranges::find(awaited_, receiver.cid & ~kOfPriorityInbox, &Origin::cid);
       found != awaited_.end())
     awaited_.erase(found);
   if (--full_inboxes_ == 0) return pauses().resume(Pause::full_inbox);

@@ -44,6 +44,7 @@ InprocClient::InprocClient(Reactor& reactor, uint32_t slot, std::shared_ptr<Clie
     late_->change_rules(options.slow_consumer, link_->limits().max_pending);
   }
   has_memory_limit_ = reactor.memory().has_limit();
+  if (has_memory_limit_) priorities_ = InprocClients::of(reactor).priorities();
   limit_backlog();
   be_counted();
   take_rights();
@@ -222,6 +223,7 @@ void InprocClient::change(SubscriptionState& state) {
   SubscriptionRecord* record =
       state.live ? subscriptions_.at(state.slot, state.generation) : nullptr;
   if (record == nullptr) return drained(state);
+  if (priorities_ != nullptr) priorities_->set(slot(), state.slot, state.has_priority);
   const uint64_t max = state.max.load(std::memory_order_relaxed);
   if (state.closed.load(std::memory_order_relaxed) || state.drains.load(std::memory_order_acquire))
     remove_subscription(*record);
@@ -230,6 +232,7 @@ void InprocClient::change(SubscriptionState& state) {
 }
 
 void InprocClient::on_removed(const SubscriptionRecord& sub) {
+  if (priorities_ != nullptr) priorities_->set(slot(), sub.slot, false);
   has_ended(*std::exchange(states_[sub.slot], nullptr));
 }
 
@@ -403,7 +406,8 @@ size_t InprocClient::run_callbacks(size_t budget) {
     run_priority(priority_through);
     slice_.measure();
   }
-  if (!awaiting_priority_.empty()) awaiting_priority_.resume_all(reactor_, origin());
+  if (!awaiting_priority_.empty())
+    awaiting_priority_.resume_all(reactor_, priority_inbox_of(origin()));
   if (!paused_.empty() && inbox_.consumer_backlog() <= pause_limit())
     paused_.resume_all(reactor_, origin());
   if (inbox_.empty()) {
@@ -444,7 +448,7 @@ void InprocClient::on_close() {
   link_->end(reason_);
   paused_.resume_all(reactor_, origin());
   awaiting_callbacks_.resume_all(reactor_, origin());
-  awaiting_priority_.resume_all(reactor_, origin());
+  awaiting_priority_.resume_all(reactor_, priority_inbox_of(origin()));
   // Perhaps inside a delivery or one of our callbacks: end() comes in a turn.
   make_due();
 }

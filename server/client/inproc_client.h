@@ -16,6 +16,7 @@
 #include "server/client/callback_slice.h"
 #include "server/client/client_home.h"
 #include "server/client/log_throttle.h"
+#include "server/client/priority_subscriptions.h"
 
 namespace pipit {
 
@@ -192,9 +193,10 @@ class InprocClient final : public Endpoint, public ClientHome {
 
   enum class Ending : uint8_t { no, patient, hurried };  // see finish_calls()
 
-  PausedPublishers paused_;              // consumers, for pause_limit()
-  PausedPublishers awaiting_callbacks_;  // while backlog_ pauses them
-  PausedPublishers awaiting_priority_;   // until the priority inbox has run
+  PausedPublishers paused_;                            // consumers, for pause_limit()
+  PausedPublishers awaiting_callbacks_;                // while backlog_ pauses them
+  PausedPublishers awaiting_priority_;                 // until the priority inbox has run
+  std::shared_ptr<PrioritySubscriptions> priorities_;  // null without a memory limit
   CallbackBacklog backlog_;
   CallbackSlice& slice_;
   std::list<Error> errors_;          // for on_error

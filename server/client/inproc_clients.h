@@ -62,6 +62,8 @@ class InprocClients final : public LocalClients {
   uint64_t overrun_callbacks() const { return overrun_callbacks_; }
   CallbackPace& pace() { return pace_; }
   CallbackSlice& slice() { return slice_; }
+  // [any thread] Shared, because the clients of an abandoned reactor may outlive this object.
+  const std::shared_ptr<PrioritySubscriptions>& priorities() const { return priorities_; }
   LastCalls& last_calls() { return last_calls_; }
   LastPurges& last_purges() { return last_purges_; }
 
@@ -79,6 +81,8 @@ class InprocClients final : public LocalClients {
   std::deque<InprocClient*> overran_;
   std::vector<InprocClient*> next_turn_;  // inside turn(): due, but out of time
   std::vector<Origin> full_;
+  const std::shared_ptr<PrioritySubscriptions> priorities_ =
+      std::make_shared<PrioritySubscriptions>();
   CallbackPace pace_;
   CallbackSlice slice_{reactor_};
   LastCalls last_calls_{reactor_};

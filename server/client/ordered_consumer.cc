@@ -237,8 +237,9 @@ void Consumption::consumer_created(const MessageView& message, bool is_current) 
   }
   // The blocking part of a watch ends here. What follows calls the program, and so waits for earlier callbacks.
   const auto state = subscription_.lock();
-  const bool has_overtaken = !order_.of_call && std::exchange(state->has_priority, false) &&
-                             link_.client->has_queued_callbacks();
+  const bool had_priority = !order_.of_call && std::exchange(state->has_priority, false);
+  if (had_priority && !link_.is_remote()) link_.client->change(*state);
+  const bool has_overtaken = had_priority && link_.client->has_queued_callbacks();
   const PriorityScope priority(state->has_priority);
   if (pushes_) subscribe_to_pushes();
   if (!ended_ && !std::exchange(began_, true)) {

@@ -22,6 +22,7 @@
 #include "server/broker/reactor.h"
 #include "server/broker/trace/service_latency.h"
 #include "server/buffers/budget/limit_sizes.h"
+#include "server/client/inproc_clients.h"
 #include "server/ingress/remote_endpoint.h"
 
 namespace pipit {
@@ -119,6 +120,15 @@ bool is_reached(std::span<const Delivery::Destination> destinations, const Predi
 
 bool belongs_to(const router::SubRef& ref, const Origin& endpoint) {
   return ref.reactor == endpoint.reactor && ref.connection == endpoint.slot;
+}
+
+// Whether the messages for `ref` wait in the buffer that the client `full` has reported as full.
+bool fills_buffer_of(const Broker& broker, const router::SubRef& ref, const Origin& full) {
+  if (!belongs_to(ref, full)) return false;
+  Reactor& home = *broker.reactors[ref.reactor];
+  const bool has_priority =
+      home.local_clients() != nullptr && InprocClients::of(home).priorities()->contains(ref);
+  return has_priority == ((full.cid & kOfPriorityInbox) != 0);
 }
 
 // `slot`: of an endpoint on the first reactor. It bypasses the match cache, which must not be used inside a delivery.
@@ -352,8 +362,8 @@ bool JsHost::is_backed_up(std::string_view subject, std::vector<js::Bottleneck>&
   };
   if (!std::ranges::all_of(full_links_, &FullLink::pause) && are_readers_full(destinations())) {
     for (const FullLink& full : full_links_) {
-      const auto is_client = [&full](const router::SubRef& ref) {
-        return belongs_to(ref, full.link);
+      const auto is_client = [&](const router::SubRef& ref) {
+        return fills_buffer_of(broker_, ref, full.link);
       };
       if (full.pause == 0 && is_reached(destinations(), is_client)) add(full.link.cid);
     }
@@ -374,8 +384,8 @@ bool JsHost::is_backed_up(std::string_view subject, std::vector<js::Bottleneck>&
 }
 
 bool JsHost::is_full_client(const router::SubRef& ref) const {
-  return std::ranges::any_of(full_links_, [&ref](const FullLink& full) {
-    return full.pause == 0 && belongs_to(ref, full.link);
+  return std::ranges::any_of(full_links_, [&](const FullLink& full) {
+    return full.pause == 0 && fills_buffer_of(broker_, ref, full.link);
   });
 }
 
