@@ -97,6 +97,7 @@ struct SubscriptionState : std::enable_shared_from_this<SubscriptionState> {
   uint64_t earlier_calls_end = 0;
   uint64_t drain_number = 0;  // of the RequestOrder that waits for the end of drain(); 0: none
   bool live = false;          // it is currently subscribed
+  bool is_history = false;    // in-process clients only
   bool paused = false;
   bool is_dropping = false;  // an overload was reported, and the callback has not caught up since
   bool busy = false;         // see ClientLink::set_busy()

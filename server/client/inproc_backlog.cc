@@ -36,6 +36,15 @@ void InprocClient::pause_publisher(const Origin& publisher) {
   if (backlog_.is_full() || has_unpaused_publisher_) list_as_full();
 }
 
+bool InprocClient::has_room_for_history(const router::SubRef& ref, size_t bytes) {
+  const SubscriptionState* const state = ref.sub < states_.size() ? states_[ref.sub] : nullptr;
+  ClientInbox& inbox = state == nullptr ? inbox_ : route(*state, {});
+  if (inbox.history_bytes > 0 && inbox.history_bytes + bytes > ServedSubscriptions::kWindow)
+    inbox.is_history_paused = true;
+  if (inbox.is_history_paused) served().await_room();
+  return !inbox.is_history_paused;
+}
+
 void InprocClient::list_as_full() {
   if (!std::exchange(is_listed_as_full_, true)) InprocClients::of(reactor_).add_full(*this);
 }

@@ -209,6 +209,8 @@ void InprocClient::subscribe(const std::shared_ptr<SubscriptionState>& state) {
   const SubscriptionRecord& record = *subscriptions_.find(sid);
   state->slot = record.slot;
   state->generation = record.generation;
+  const ServedSubject asked = ServedSubject::of_subscription(state->subject);
+  state->is_history = asked && asked.kind != ServedSubject::Kind::presence;
   state->live = true;
   state->self = state;
   if (states_.size() <= record.slot) states_.resize(record.slot + 1);
@@ -259,6 +261,10 @@ Delivered InprocClient::deliver(const router::SubRef& ref, const proto::Message&
   if (state.earlier_calls_end != 0 && origin_cid == cid() &&
       link_->calls().taken_bytes() < state.earlier_calls_end) [[unlikely]]
     return Delivered::no;
+  if (state.is_history) [[unlikely]] {  // has_room_for_history() limits these messages
+    accept(route(state, message.subject), *sub, message, slab);
+    return Delivered::yes;
+  }
   if (&route(state, message.subject) == &priority_inbox_)
     return deliver_priority(*sub, message, slab, origin_cid);
   if (late_ != nullptr && keep_late(ref, *sub, message)) return Delivered::yes;
@@ -410,10 +416,10 @@ size_t InprocClient::run_callbacks(size_t budget) {
     awaiting_priority_.resume_all(reactor_, priority_inbox_of(origin()));
   if (!paused_.empty() && inbox_.consumer_backlog() <= pause_limit())
     paused_.resume_all(reactor_, origin());
-  if (inbox_.empty()) {
-    inbox_.has_push_consumer = false;
-    served().notify_room();
-  }
+  if (inbox_.empty()) inbox_.has_push_consumer = false;
+  for (ClientInbox* const inbox : {&priority_inbox_, &inbox_})
+    if (inbox->history_bytes == 0 && std::exchange(inbox->is_history_paused, false))
+      served().notify_room();
   if (late_ != nullptr) catch_up(ran);
   end_callbacks();
   if (link_->close_asked()) drop_inbox();

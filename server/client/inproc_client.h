@@ -76,6 +76,8 @@ class InprocClient final : public Endpoint, public ClientHome {
 
   Delivered deliver(const router::SubRef& ref, const proto::Message& message,
                     const net::SlabRef& slab, uint64_t origin_cid) override;
+  // has_room() for a history subscription. Only the history messages in its own inbox count.
+  bool has_room_for_history(const router::SubRef& ref, size_t bytes);
   void stall(Delivered why) override;
   void wait_for_link(const Origin& receiver) override;
   void link_has_room(const Origin& receiver) override;
@@ -132,8 +134,7 @@ class InprocClient final : public Endpoint, public ClientHome {
   // Runs the oldest `most` of the queued commands, in a call at home or in a turn.
   void take_commands(bool in_call, uint64_t most = kCommandsInRow);
   // Whether queued calls have to wait.
-  bool is_held() const { return pauses().any() && !ignores_pauses(); }
-  bool ignores_pauses() const;
+  bool is_held() const;
   // May a call at home publish? It cannot wait, so a full mailbox or inbox does not stop it at once.
   bool may_publish() const { return !pauses().any() || may_publish_ahead(); }
   // inproc_backlog.cc

@@ -74,9 +74,9 @@ void InprocClient::take_commands(bool in_call, uint64_t most) {
   link_->made_room();
 }
 
-bool InprocClient::ignores_pauses() const {
-  return ending_ == Ending::hurried ||
-         (ending_ == Ending::patient && !pauses().has_other_than(Pause::stall, Pause::full_link));
+bool InprocClient::is_held() const {
+  if (ending_ == Ending::no) return pauses().any();
+  return ending_ == Ending::patient && pauses().has_other_than(Pause::stall, Pause::full_link);
 }
 
 bool InprocClient::finish_calls(Position until, bool may_wait) {

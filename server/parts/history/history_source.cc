@@ -6,10 +6,19 @@
 
 #include "protocol/subject.h"
 #include "server/buffers/shared_text.h"
+#include "server/client/inproc_client.h"
 #include "server/parts/history/history_meter.h"
 #include "server/parts/history/stream_choice.h"
 
 namespace pipit::history {
+namespace {
+
+bool reader_has_room(const HistoryReader& reader, size_t bytes) {
+  if (reader.client->way() != kInProcess) return reader.client->has_room(bytes);
+  return static_cast<InprocClient*>(reader.client)->has_room_for_history(reader.ref, bytes);
+}
+
+}  // namespace
 
 using Step = HistoryReader::Step;
 
@@ -157,7 +166,7 @@ void HistorySource::send_live(HistoryFeed& feed, const js::store::StoredMessage&
       queue(*reader);
       continue;
     }
-    if (!client.has_room(size)) {
+    if (!reader_has_room(*reader, size)) {
       leave_live(*reader);
       reader->position = stored.seq - 1;
       reader->step = Step::blocked;
@@ -210,7 +219,7 @@ WaitingReaders::iterator HistorySource::next_to_read() {
     HistoryReader& reader = *at->second;
     if (reads_.contains(reader.client->cid())) {
       ++at;
-    } else if (reader.client->has_room(0)) {
+    } else if (reader_has_room(reader, 0)) {
       return at;
     } else {
       reader.step = Step::blocked;
@@ -337,7 +346,7 @@ void HistorySource::send_batch(HistoryReader& reader, const js::HistoryBatch& ba
     if (feed->for_events && reader.gap != Gap::none)
       tell(before_next, std::exchange(reader.gap, Gap::none));
     if (next == messages.end() || reader.step != Step::reading) break;
-    if (wait_ns > 0 || !client.has_room(next->size())) {
+    if (wait_ns > 0 || !reader_has_room(reader, next->size())) {
       reader.position = next->seq() - 1;
       reader.step = wait_ns > 0 ? Step::paced : Step::blocked;
       // Each reader of the user that wakes up reads the store again, even if it then has to wait further.
