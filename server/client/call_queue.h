@@ -82,6 +82,8 @@ struct SubscriptionState : std::enable_shared_from_this<SubscriptionState> {
   // Its callback may retain messages for a long time, so they must not pin receive buffers.
   std::atomic<bool> retains{false};
   std::atomic<std::thread::id> reader{std::thread::id()};  // of the latest SyncSubscription::next()
+  net::SlabRef
+      request_token;          // reactor only; each retained request of a SyncSubscription shares it
   bool is_remnant = false;    // replaces a closed subscription, to keep its Own::on_closed
   bool drain_asked = false;   // under the link's mutex
   bool of_handler = false;    // as in RequestOrder; set before the reactor gets it

@@ -63,6 +63,24 @@ void ClientHome::run_callback(Inbox::Entry& entry) {
   link_->in_handler = false;
 }
 
+Message ClientHome::retain_request(const MessageView& request) {
+  net::SlabRef& token = running_->request_token;
+  if (!token) token = net::make_slab(0);
+  Message kept = request.retain();
+  if (request.slab_ == nullptr) {  // the copy has a slab of its own
+    static_cast<net::Slab*>(kept->slab_)->foreign = {
+        [](void* shared) { net::SlabRef(static_cast<net::Slab*>(shared)).reset(); },
+        token.share().detach()};
+    return kept;
+  }
+  using Held = std::pair<Message, net::SlabRef>;
+  MessageView view = *kept;
+  const net::SlabRef owner = net::make_slab(0, {[](void* held) { delete static_cast<Held*>(held); },
+                                                new Held(std::move(kept), token.share())});
+  view.slab_ = owner.get();
+  return view.retain();
+}
+
 void ClientHome::run_priority(uint64_t through) {
   while (priority_inbox_.popped() < through && !link_->closed()) {
     {

@@ -50,6 +50,8 @@ class ClientHome {
   // Whether a call that a message handler started is still pending. Subscription timers do not
   // count. Subscription drains do, because a worker's jobs may still be running.
   bool has_calls_of_handlers() const;
+  // In the callback of a synchronous subscription: like retain(), but UnfinishedReads sees the request until it is destroyed.
+  Message retain_request(const MessageView& request);
   bool has_queued_callbacks() const { return !inbox_.empty(); }
   // Reports an error that no call or callback of the program gets: to `on_error`, to status(), and to the log of
   // an in-process server.
@@ -158,7 +160,7 @@ class ClientHome {
   std::deque<uint64_t> priority_positions_;  // inbox_.pushed() when each priority message arrived
   std::unordered_map<uint64_t, std::unique_ptr<Request>> requests_;
   const SubscriptionState* replies_ = nullptr;  // the reply subscription, or null
-  const void* running_ = nullptr;  // the latest value passed to ClientLink::set_running()
+  SubscriptionState* running_ = nullptr;  // the latest value passed to ClientLink::set_running()
 };
 
 }  // namespace pipit

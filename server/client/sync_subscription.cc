@@ -27,8 +27,9 @@ struct SyncReceiver {
     const size_t bytes = message.subject.size() + message.reply.size() + message.headers.size() +
                          message.payload.size();
     if (is_dropping && queue->counts().messages == 0) is_dropping = false;
-    const bool is_queued = queue->push(std::make_shared<Message>(message.retain()), bytes);
-    if (is_queued) {
+    auto kept = std::make_shared<Message>(
+        message.reply.empty() ? message.retain() : link->client->retain_request(message));
+    if (queue->push(std::move(kept), bytes)) {
       if (queue->counts().messages <= 1) link->tell([] {});  // readers wait only at an empty queue
       return;
     }
@@ -124,6 +125,7 @@ Result<void> SyncSubscription::drain() noexcept {
 void SyncSubscription::close() noexcept {
   if (link_ == nullptr || link_->is_inherited()) return;
   link_->close_subscription(state_);
+  state_->reader.store({}, std::memory_order_relaxed);  // a drain no longer waits for its requests
   queue_->close();
   link_->tell([] {});
 }

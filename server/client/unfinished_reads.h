@@ -1,5 +1,6 @@
 // UnfinishedReads: the messages that a client has passed to threads of the program, and that Client::drain() gives time to answer.
-// These are the queues of synchronous subscriptions that have ended, and the open requests of services.
+// These are the queues of synchronous subscriptions that have ended, the requests that their readers still hold, and the open
+// requests of services.
 #pragma once
 #include <atomic>
 #include <cstddef>
