@@ -79,8 +79,11 @@ OnResult<void>::Function ClientDrain::continuing(Step next) {
 }
 
 void ClientDrain::flush_then(Step next) {
-  if (auto begun = link_.flush(time_until(deadline_), continuing(next)); !begun.ok())
-    finish(std::move(begun));
+  auto begun = link_.flush(time_until(deadline_), continuing(next));
+  if (begun.ok()) return;
+  // Handlers may have filled the outgoing queue, and the home cannot wait for room.
+  if (begun.error().code == Errc::slow_consumer) return retry(&ClientDrain::await_handlers);
+  finish(std::move(begun));
 }
 
 void ClientDrain::retry(Step step) {
