@@ -8,6 +8,7 @@
 #include <memory>
 #include <optional>
 #include <string>
+#include <system_error>
 #include <thread>
 #include <utility>
 #include <vector>
@@ -150,7 +151,7 @@ void check_drain_with_reader(Mode mode) {
     });
     CHECK(client->drain(kHostPatience).ok());
     reader.join();
-    CHECK(host.until([&] { return replies.count >= kRequests - 1; }));
+    CHECK(host.until([&] { return replies.count == kRequests; }));
   };
   SUBCASE("another thread reads") { answer_during_drain(); }
   SUBCASE("the subscription was drained before") {
@@ -172,6 +173,32 @@ TEST_CASE("a drain waits for a synchronous reader, in-process") {
 }
 TEST_CASE("a drain waits for a synchronous reader, over a socket") {
   check_drain_with_reader(Mode::socket);
+}
+
+TEST_CASE("a drain waits for the last request that a reader holds") {
+  for (const Mode mode : {Mode::one_reactor, Mode::socket})
+    for (const size_t size : {1U, 200'000U}) {
+      Host host(mode, host_options());
+      const Counter replies(host, "replies");
+      const auto client = host.client();
+      SyncSubscription requests = must(client->subscribe_sync("save"));
+      SyncSubscription closed = must(client->subscribe_sync("save"));
+      must(client->publish("save", "no request"));
+      must(client->publish("save", std::string(size, 'x'), "replies"));
+      const Message plain = must(requests.next(kHostPatience));
+      Message request = must(requests.next(kHostPatience));
+      must(closed.next(kHostPatience));
+      const Message abandoned = must(closed.next(kHostPatience));
+      closed.close();
+      std::thread drainer([&] { CHECK(client->drain(24h).ok()); });
+      CHECK(requests.next(kHostPatience).error_code() == Errc::closed);
+      for (int n = 0; n < 10; ++n) (void)client->flush(kHostPatience);
+      const auto answered = client->respond(*request, request->payload);
+      request = {};
+      drainer.join();
+      must(answered);
+      CHECK(replies.gets(host, 1));
+    }
 }
 
 // Starts a next() as a coroutine would.
@@ -275,6 +302,149 @@ TEST_CASE("the thread that runs the server queues its publishes while a subscrib
     CHECK(host.until([&] { return poses.size() == sent + 1; }));
     CHECK(std::ranges::is_sorted(poses));
   }
+}
+
+// A client on the thread that runs the server.
+struct GameLoop {
+  explicit GameLoop(Mode mode) : host(mode, with_small_inboxes(host_options(":memory:"))) {}
+  // Makes the client queue its next publishes.
+  void outrun_viewer() const {
+    while (client->flush(0ms)) must(client->publish("camera", std::string(1000, 'x')));
+  }
+  Subscription record(const char* subject) {
+    return must(
+        client->subscribe(subject, [this](const MessageView& each) { seen += each.payload; }));
+  }
+  void flush() {
+    host.call([&] { return client->flush(kHostPatience); });
+  }
+
+  std::string seen;
+  Host host;
+  const std::unique_ptr<Client> client = host.client();
+  const Counter viewer{host, "camera"};
+};
+
+TEST_CASE("a new subscription begins at once, but gets no publish that was queued before it") {
+  for (const Mode mode : {Mode::poll, Mode::libuv}) {
+    GameLoop game(mode);
+    game.outrun_viewer();
+    must(game.client->publish("pose", "earlier "));
+    std::error_code outcome;
+    must(game.client->request("pose", "request ", kHostPatience,
+                              [&](const Result<MessageView>& got) { outcome = got.error_code(); }));
+    const Subscription poses = game.record("pose");
+    const SyncSubscription queue = must(game.client->subscribe_sync("pose", "group"));
+    must(game.viewer.client->publish("pose", "other "));
+    must(game.client->publish("pose", "later"));
+    game.flush();
+    CHECK(game.seen == "other later");
+    CHECK(queue.pending() == 2);
+    CHECK(outcome == Errc::no_responders);
+  }
+}
+
+TEST_CASE("a drain in a callback follows the queued publishes, even if the queue is full") {
+  GameLoop game(Mode::poll);
+  Subscription poses = game.record("pose");
+  size_t sent = 0;
+  bool is_drained = false;
+  must(game.client->flush(kHostPatience, [&](const Result<void>&) {
+    game.outrun_viewer();
+    while (game.client->publish("pose", "x")) ++sent;
+    CHECK(poses.drain([&] { is_drained = true; }).ok());
+  }));
+  CHECK(game.host.until([&] { return is_drained; }));
+  CHECK(sent > 0);
+  CHECK(game.seen.size() == sent);
+}
+
+TEST_CASE("the drain of a client follows the publishes with which a handler has filled the queue") {
+  GameLoop game(Mode::poll);
+  const Counter slow_viewer(game.host, "camera", 1ms), silent(game.host, "silent");
+  const auto fill_queue = [&](const Result<MessageView>&) {
+    while (game.client->publish("camera", std::string(1000, 'x'))) continue;
+  };
+  const Subscription handler = must(game.client->subscribe("go", [&](const MessageView&) {
+    CHECK(game.client->request("silent", "", 200ms, fill_queue).ok());
+  }));
+  must(game.client->publish("go", ""));
+  game.host.call([&] { return game.client->drain(kHostPatience); });
+}
+
+TEST_CASE("a JetStream request that waits for earlier ones follows the queued publishes") {
+  GameLoop game(Mode::poll);
+  const Subscription silent_api = game.record("api.>");
+  const auto ignore = [](const auto&) {};
+  const Counter slow_viewer(game.host, "camera", 3ms);
+  JetStream hasty = JetStream(*game.client, 1ms).with_api_prefix("api");
+  for (int n = 0; n < 256; ++n) must(hasty.request("INFO", "", ignore));
+  game.outrun_viewer();
+  for (int n = 0; n < 50; ++n) must(game.client->publish("camera", std::string(1000, 'x')));
+  must(game.client->publish("api.note", "publish "));
+  must(JetStream(*game.client, kHostPatience).with_api_prefix("api").request("INFO", "{}", ignore));
+  CHECK(game.host.until([&] { return game.seen.size() == 10; }));
+  CHECK(game.seen == "publish {}");
+}
+
+TEST_CASE("under a memory_limit a slow consumer does not pause jobs and blocking reads") {
+  for (const Mode mode : {Mode::one_reactor, Mode::two_reactors, Mode::socket}) {
+    Options options = host_options(":memory:");
+    options.memory_limit = 32 << 20;
+    std::atomic<bool> is_slow{true};
+    std::atomic<size_t> rows{0}, jobs{0}, others{0};
+    Host host(mode, options);
+    const auto client = host.client();
+    JetStream js(*client, kHostPatience);
+    for (const char* name : {"ROWS", "JOBS", "OTHER"}) {
+      must(js.create_stream({.name = name}));
+      must(js.create_consumer(name, {.name = "C"}));
+    }
+    // The large message keeps the client above its limit until all rows have run.
+    constexpr size_t kRows = 200;
+    for (size_t n = 0; n < kRows; ++n) must(js.publish("ROWS", ""));
+    must(js.publish("ROWS", std::string(600'000, 'x')));
+    const Subscription slow = must(js.read_ordered("ROWS", {}, [&](const MessageView&) {
+      if (is_slow) std::this_thread::sleep_for(20ms);
+      ++rows;
+    }));
+    CHECK(host.until([&] { return rows > 5; }));
+    const Subscription other =
+        must(js.consume("OTHER", "C", [&](const MessageView&) { ++others; }));
+    must(js.publish("OTHER", ""));
+    for (int n = 0; n < 3; ++n) must(js.publish("JOBS", std::string(300'000, 'x')));
+    must(js.next("JOBS", "C", kHostPatience));
+    const Subscription worker = must(js.work("JOBS", "C", {}, [&](const MessageView&) { ++jobs; }));
+    CHECK(host.until([&] { return jobs >= 2; }));
+    CHECK(rows < kRows);
+    is_slow = false;
+    CHECK(host.until([&] { return rows == kRows + 1 && others > 0; }));
+  }
+}
+
+TEST_CASE("history subscriptions continue while callbacks are always queued") {
+  constexpr size_t kStored = 40;
+  Options options = host_options(":memory:");
+  options.account_options = {{.name = "$G", .rooms = {.history = {"CHAT"}}}};
+  Host host(Mode::poll, options);
+  const auto client = host.client();
+  JetStream js(*client, kHostPatience);
+  const auto store = [&] { host.call([&] { return js.publish("CHAT", std::string(5000, 'x')); }); };
+  host.call([&] { return js.create_stream({.name = "CHAT"}); });
+  for (size_t n = 0; n < kStored; ++n) store();
+  const auto refill = [&] { CHECK(client->publish("rows", std::string(1000, 'x')).ok()); };
+  const Subscription rows = must(client->subscribe("rows", [&](const MessageView&) {
+    std::this_thread::sleep_for(1ms);
+    refill();
+  }));
+  for (int n = 0; n < 200; ++n) refill();
+  size_t called = 0;
+  const Subscription callback =
+      must(client->subscribe("$PIPIT.LAST.100.CHAT", [&](const MessageView&) { ++called; }));
+  const SyncSubscription queue = must(client->subscribe_sync("$PIPIT.LAST.100.CHAT"));
+  REQUIRE(host.until([&] { return queue.pending() == kStored; }));
+  store();
+  CHECK(host.until([&] { return called == kStored + 1 && queue.pending() == called; }));
 }
 
 }  // namespace client_queues_test
