@@ -114,15 +114,18 @@ def no_file_of_the_server_itself():
 
 
 def no_private_key():
-    with tempfile.TemporaryDirectory() as folder:
+    with tempfile.TemporaryDirectory() as folder, socket.create_server(("127.0.0.1", 0)) as hub:
         subprocess.run(["openssl", "req", "-x509", "-newkey", "ec", "-pkeyopt", "ec_paramgen_curve:P-256", "-nodes", "-subj",
                         "/CN=localhost", "-keyout", "key.pem", "-out", "cert.pem"], cwd=folder, check=True, capture_output=True)
+        Path(folder, "leaf.pem").write_bytes(Path(folder, "key.pem").read_bytes())
         config = f"""listen: "127.0.0.1:-1", tls {{ cert_file: "{folder}/cert.pem", key_file: "{folder}/key.pem" }}
+          leafnodes {{ remotes: [ {{ url: "tls://127.0.0.1:{hub.getsockname()[1]}"
+            tls {{ certs: [ {{ cert_file: "{folder}/cert.pem", key_file: "{folder}/leaf.pem" }} ] }} }} ] }}
           websocket {{ listen: "127.0.0.1:-1", no_tls: true, files: "{folder}" }}"""
         with ServerProcess(PIPIT, config) as server:
             if reason := server.wait_log(r"Server is ready|(\S+ is left out of this build)")[1]:
                 raise Skipped(reason)
-            equal([Web(server).status("GET", path) for path in ("/cert.pem", "/key.pem")], [200, 404])
+            equal([Web(server).status("GET", path) for path in ("/cert.pem", "/key.pem", "/leaf.pem")], [200, 404, 404])
 
 
 def no_log():

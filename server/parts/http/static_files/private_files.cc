@@ -11,15 +11,17 @@ std::vector<std::string> private_files(const Options& options, const std::string
                                     options.operators.resolver.key_file};
   if (options.origins != nullptr)
     paths.insert(paths.end(), options.origins->files.begin(), options.origins->files.end());
-  const auto add_keys = [&paths](const TlsOptions& tls) {
+  const auto add_keys = [&paths](const auto& tls) {
     for (const TlsCertificate& each : tls.certificates) paths.push_back(each.key_file);
   };
   for (const TlsOptions* tls :
        {&options.tls, &options.websocket.tls, &options.mqtt.tls, &options.leafnodes.tls})
     add_keys(*tls);
   for (const ListenerOptions& listener : options.listeners) add_keys(listener.tls);
-  for (const LeafRemote& remote : options.leafnodes.remotes)
+  for (const LeafRemote& remote : options.leafnodes.remotes) {
     paths.insert(paths.end(), {remote.credentials, remote.tls.key_file});
+    add_keys(remote.tls);
+  }
   for (const OpenIdProvider& provider : options.authorization.openid)
     paths.push_back(provider.keys_file);
   if (const std::string bans = bans_file_of(options); !bans.empty())
