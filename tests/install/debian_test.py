@@ -205,15 +205,29 @@ def the_newest_client_is_installed_and_bundled():
             check(Path(folder, "public", name).stat().st_size > 100_000, name)
 
 
-def make_system(fresh, root):
-    """Adds what a user has before the first command: systemd and a clone. And programs with which the cases look at it."""
+def bootstrap(folder, release):
+    """Returns a minimal Debian, which `folder` keeps for later runs."""
+    fresh, unfinished = folder / release, folder / "unfinished"
+    shutil.rmtree(unfinished, ignore_errors=True)
+    if not fresh.exists():
+        run("unshare", "--mount", "debootstrap", "--variant=minbase", release, unfinished)
+        unfinished.rename(fresh)
+    return fresh
+
+
+def copy_system(fresh, root, packages):
+    """Copies the minimal Debian to `root`, installs packages there, and creates the working directory."""
     run("cp", "-a", fresh, root)
     run("unshare", "--mount", "--pid", "--fork", f"--root={root}", "--mount-proc", "env", "-i", *ENVIRONMENT, "sh", "-ec",
-        "apt-get update && apt-get install -qy --no-install-recommends systemd dbus sudo git iproute2 procps ccache")
+        f"apt-get update && apt-get install -qy --no-install-recommends {packages} && mkdir {CLONE}")
+
+
+def make_system(fresh, root):
+    """Adds what a user has before the first command: systemd and a clone. And programs with which the cases look at it."""
+    copy_system(fresh, root, "systemd dbus sudo git iproute2 procps ccache")
     for program in "nats", genuine_server():
         shutil.copy(shutil.which(program), root / "usr/local/bin")
     clone = root / CLONE[1:]
-    clone.mkdir()
     run("sh", "-ec", 'git -c safe.directory="$PWD" ls-files -z | tar -c --null --files-from=- | tar -x --no-same-owner -C "$0"'
         '; cd "$0"; git init; git add .', clone, cwd=ROOT)
 
@@ -221,13 +235,9 @@ def make_system(fresh, root):
 def main():
     folder = Path(sys.argv[1]).resolve()
     check(os.geteuid() == 0, "needs root")
-    fresh, root = folder / "fresh", folder / "system"
-    for old in root, folder / "unfinished":
-        shutil.rmtree(old, ignore_errors=True)
+    fresh, root = bootstrap(folder, "bookworm"), folder / "system"
+    shutil.rmtree(root, ignore_errors=True)
     (folder / "pipit").unlink(missing_ok=True)
-    if not fresh.exists():
-        run("unshare", "--mount", "debootstrap", "--variant=minbase", "bookworm", folder / "unfinished")
-        (folder / "unfinished").rename(fresh)
     cache = run("sh", "-c", "ccache --get-config cache_dir 2>/dev/null || true").strip()
     try:
         make_system(fresh, root)
