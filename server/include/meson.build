@@ -88,7 +88,7 @@ foreach name, found : {'mbedtls': mbedtls_found, 'mbedx509': mbedtls_found, 'mbe
   endif
 endforeach
 if windows
-  private_libraries += ['-lws2_32', '-lcrypt32', '-lbcrypt', '-lpsapi', '-liphlpapi', '-luserenv']
+  private_libraries += ['-lws2_32', '-lcrypt32', '-lbcrypt', '-lpsapi', '-liphlpapi', '-luserenv', '-ldbghelp', '-lole32']
 endif
 pkgconfig.generate(filebase: 'pipit', name: 'pipit',
   description: 'A NATS-compatible message broker to run inside a program',

@@ -18,6 +18,7 @@ import tempfile
 from functools import partial
 from pathlib import Path
 
+from server.package.dist import debian_archive
 from server.package.image import build
 from tests.docs.markdown import pages
 from tests.jetstream.api.backup_test import fetch, fill, seen
@@ -52,7 +53,7 @@ class Image:
     def __init__(self, folder, broker):
         self.folder, self.count = folder, 0
         archive, self.files = folder / "image.tar", folder / "files"
-        build.build("x86_64", broker, Path("/"), dict.fromkeys(build.PACKAGES, "installed"), archive)
+        build.build("x86_64", broker, debian_archive.installed(build.PACKAGES), archive)
         with tarfile.open(archive) as saved:
             [self.manifest] = json.load(saved.extractfile("manifest.json"))
             self.config = json.load(saved.extractfile(self.manifest["Config"]))["config"]

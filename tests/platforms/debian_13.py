@@ -46,7 +46,7 @@ def make_system() -> None:
     unfinished = SYSTEM.with_name("unfinished")
     shutil.rmtree(unfinished, ignore_errors=True)
     unfinished.mkdir(parents=True)
-    mirror = next(iter(debian_archive.mirrors().values()))
+    mirror = debian_archive.mirrors()[debian_archive.SUITE]
     run("unshare", "--mount", "debootstrap", "--variant=minbase", "--include=sudo", "trixie", unfinished, mirror)
     unfinished.rename(SYSTEM)
 

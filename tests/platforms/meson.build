@@ -3,6 +3,8 @@ test('dev on other systems', python, args: files('dev_test.py'), env: python_env
 if not sanitized
   test('libraries in other places', python, args: files('set_up_test.py'), env: python_env, suite: 'install',
     protocol: 'tap', timeout: 200)
+  test('packages of release archives', python, args: files('dist_packages_test.py'), env: python_env, suite: 'install',
+    protocol: 'tap', timeout: 200)
 endif
 # From version 1.45 on, libuv runs timers at the end of a turn.
 if not sanitized and host_machine.system() == 'linux'

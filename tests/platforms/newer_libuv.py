@@ -2,20 +2,20 @@
 
     python3 -m tests.platforms.newer_libuv FOLDER
 """
+import shutil
 import sys
 from pathlib import Path
 
 from server.package.dist import debian_archive
 from server.package.dist.commands import run
-from server.package.dist.libraries import LIBUV_ON_POSIX
-
-ON_LINUX = "linux procfs-exepath proctitle random-getrandom random-sysctl-linux"
+from server.package.dist.libraries import libuv
 
 
 def build(folder: Path) -> None:
-    source = debian_archive.source("libuv1", suite="trixie")
-    files = [*sorted(source.glob("src/*.c")), *(source / f"src/unix/{name}.c" for name in f"{LIBUV_ON_POSIX} {ON_LINUX}".split())]
-    folder.mkdir(parents=True, exist_ok=True)
+    source = folder / "source"
+    shutil.rmtree(source, ignore_errors=True)
+    debian_archive.unpack_source("libuv1", source)
+    files = sorted(path for pattern in libuv("linux").files.split() for path in source.glob(pattern))
     run("cc", "-shared", "-fPIC", "-w", "-D_GNU_SOURCE", "-D_FILE_OFFSET_BITS=64", "-Iinclude", "-Isrc", "-Wl,-soname,libuv.so.1",
         "-o", folder / "libuv.so.1", *(file.relative_to(source) for file in files), "-pthread", "-ldl", cwd=source)
 

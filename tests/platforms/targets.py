@@ -15,16 +15,11 @@ from server.package.dist.commands import ROOT
 from server.package.dist.toolchain import Toolchain
 from tests.platforms import debian_13, newest, oldest, windows_broker, windows_library, wine, zig
 from tests.platforms.broker_script import as_program
+from tests.platforms.emulators import EMULATORS
 from tests.platforms.report import Report
 
 Command = Sequence[str | Path]
 
-# The oldest CPUs of each kind: no vector instructions beyond those that all have.
-EMULATORS = {
-    "x86_64": ("qemu-x86_64", "-cpu", "qemu64"),
-    "aarch64": ("qemu-aarch64", "-cpu", "cortex-a53"),
-    "armv7": ("qemu-arm", "-cpu", "cortex-a9,neon=off"),
-}
 # Not for brokers that zig builds: its malloc passes hints to mmap(), which qemu 7.2 with such pages may answer by ENOMEM.
 LARGE_PAGES = ("-p", "16384")
 UNIT_TESTS = ("protocol/protocol_tests", "router/router_test", "transport/transport_tests", "jetstream/store/store_test",

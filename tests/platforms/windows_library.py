@@ -4,7 +4,7 @@ import shutil
 import sys
 from pathlib import Path
 
-from server.package.dist import windows
+from server.package.dist import archives, windows
 from server.package.dist.commands import ROOT, output_of, run
 from server.package.dist.toolchain import Toolchain
 from tests.platforms import wine
@@ -21,7 +21,8 @@ def build() -> Toolchain:
     """Both libraries and all tests, unoptimised."""
     tools = dataclasses.replace(windows.toolchain(), build_name="library")
     tools.set_up("-Doptimization=0", "-Ddebug=false", "--prefix=/", "--libdir=lib", *windows.OPTIONS)
-    tools.compile("server/include/libpipit-0.3.dll", "server/include/libpipit.a", "server/include/pipit.lib", "pipit.exe",
+    dll = f"server/include/libpipit-{archives.VERSION.rpartition('.')[0]}.dll"
+    tools.compile(dll, "server/include/libpipit.a", "server/include/pipit.lib", "pipit.exe",
                   *(f"tests/{path}.exe" for path in UNIT_TESTS), *(f"docs/examples/{name}.exe" for name in EXAMPLES))
     return tools
 

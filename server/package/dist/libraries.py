@@ -1,4 +1,4 @@
-"""Compiles the libraries that Pipit needs from Debian's sources, for a system that Debian has no packages for.
+"""Compiles the libraries that Pipit needs from Debian's patched sources, for a system that Debian has no packages for.
 
 Their headers come from Debian's packages, which have the generated ones too. Of OpenSSL only the headers are needed.
 """
@@ -7,8 +7,9 @@ from collections.abc import Sequence
 from dataclasses import dataclass
 from pathlib import Path
 
-from server.package.dist import debian_archive
+from server.package.dist import debian_archive, sysroot
 from server.package.dist.commands import output_of
+from server.package.dist.debian_archive import Package
 from server.package.dist.toolchain import Toolchain
 
 
@@ -17,8 +18,7 @@ class Library:
     name: str  # for the linker
     pkg_config: str
     headers: str  # Debian's package
-    source: str = ""  # Debian's source package
-    files: str = ""  # patterns
+    files: str = ""  # patterns in the source of that package
     flags: str = ""  # {source} stands for the folder of the source
     needs: str = ""  # libraries of the system, as flags
 
@@ -26,7 +26,7 @@ class Library:
 LIBUV_ON_POSIX = ("async core dl fs getaddrinfo getnameinfo loop-watcher loop pipe poll process random-devurandom "
                   "signal stream tcp thread tty udp")
 LIBUV_BY_SYSTEM = {
-    "linux": "epoll linux-* procfs-exepath proctitle random-getrandom random-sysctl-linux",
+    "linux": "linux procfs-exepath proctitle random-getrandom random-sysctl-linux",
     "darwin": "bsd-ifaddrs darwin darwin-proctitle fsevents kqueue proctitle random-getentropy",
     "freebsd": "bsd-ifaddrs bsd-proctitle freebsd kqueue posix-hrtime random-getrandom",
 }
@@ -34,20 +34,21 @@ LIBUV_BY_SYSTEM = {
 
 def libuv(system: str) -> Library:
     if system == "windows":
-        return Library("uv", "libuv", "libuv1-dev", "libuv1", "src/*.c src/win/*.c",
-                       "-DWIN32_LEAN_AND_MEAN -I{source}/src", "-lpsapi -liphlpapi -luserenv -lws2_32")
+        return Library("uv", "libuv", "libuv1-dev", "src/*.c src/win/*.c",
+                       "-DWIN32_LEAN_AND_MEAN -I{source}/src", "-lpsapi -liphlpapi -luserenv -lws2_32 -ldbghelp -lole32")
     files = " ".join(f"src/unix/{name}.c" for name in f"{LIBUV_ON_POSIX} {LIBUV_BY_SYSTEM[system]}".split())
-    return Library("uv", "libuv", "libuv1-dev", "libuv1", f"src/*.c {files}", "-D_GNU_SOURCE -I{source}/src")
+    return Library("uv", "libuv", "libuv1-dev", f"src/*.c {files}", "-D_GNU_SOURCE -I{source}/src")
 
 
+# Debian's libz-mingw-w64 is a separate copy, which can lack the security updates of this package.
+ZLIB = Library("z", "zlib", "zlib1g-dev", "*.c")
 # Only the bcrypt part of libxcrypt. The flags stand for what its configure script would find.
-LIBXCRYPT = Library("crypt", "libcrypt", "libcrypt-dev", "libxcrypt", "lib/crypt.c lib/crypt-bcrypt.c lib/util-*.c",
+LIBXCRYPT = Library("crypt", "libcrypt", "libcrypt-dev", "lib/crypt.c lib/crypt-bcrypt.c lib/util-*.c",
                     "-DHAVE_CONFIG_H -DIN_LIBCRYPT -DHAVE_MAX_ALIGN_T -DENDIANNESS_IS_LITTLE -include stdalign.h")
 
 
-def generate_libxcrypt_headers(include: Path) -> None:
+def generate_libxcrypt_headers(source: Path, include: Path) -> None:
     """Runs libxcrypt's own scripts, because Debian's crypt.h needs glibc."""
-    source = debian_archive.source(LIBXCRYPT.source)
     version = re.findall(r"AC_INIT\(\[\w+\],\s*\[(.*?)\]", (source / "configure.ac").read_text())[0]
     config = include / "crypt-config.h"
     config.write_text(f'#define PACKAGE_VERSION "{version}"\n')
@@ -62,53 +63,53 @@ def for_system(system: str) -> list[Library]:
     windows = system == "windows"
     return [
         libuv(system),
-        Library("simdjson", "simdjson", "libsimdjson-dev", "simdjson", "singleheader/simdjson.cpp",
+        Library("simdjson", "simdjson", "libsimdjson-dev", "singleheader/simdjson.cpp",
                 "-std=c++17 -DSIMDJSON_IMPLEMENTATION_ICELAKE=0"),
-        Library("lz4", "liblz4", "liblz4-dev", "lz4", "lib/lz4.c"),
-        Library("snappy", "snappy", "libsnappy-dev", "snappy", "snappy.cc snappy-c.cc snappy-s*.cc"),
-        Library("wslay", "libwslay", "libwslay-dev", "wslay", "lib/*.c",
+        Library("lz4", "liblz4", "liblz4-dev", "lib/lz4.c"),
+        Library("snappy", "snappy", "libsnappy-dev", "snappy.cc snappy-c.cc snappy-s*.cc"),
+        Library("wslay", "libwslay", "libwslay-dev", "lib/*.c",
                 "-DHAVE_WINSOCK2_H" if windows else "-DHAVE_ARPA_INET_H"),
         # Without its header for aliases, which macOS does not have.
-        Library("md", "libmd", "libmd-dev", "libmd", "src/sha1.c src/sha2.c",
+        Library("md", "libmd", "libmd-dev", "src/sha1.c src/sha2.c",
                 "-DLIBMD_LOCAL_LINK_H" + (" -include sys/param.h" if windows else "")),
-        Library("sodium", "libsodium", "libsodium-dev", "libsodium", "src/libsodium/**/*.c",
+        Library("sodium", "libsodium", "libsodium-dev", "src/libsodium/**/*.c",
                 "-DCONFIGURED -DNATIVE_LITTLE_ENDIAN -D_GNU_SOURCE -Wno-implicit-function-declaration "
                 "-I{source}/src/libsodium/include/sodium -I{root}/usr/include/sodium"),
         # Its three parts as one.
-        Library("mbedtls", "mbedtls mbedx509 mbedcrypto", "libmbedtls-dev", "mbedtls", "library/*.c"),
+        Library("mbedtls", "mbedtls mbedx509 mbedcrypto", "libmbedtls-dev", "library/*.c",
+                needs="-lbcrypt" if windows else ""),
         Library("", "libxxhash", "libxxhash-dev"),
         Library("", "doctest", "doctest-dev"),
-        *([Library("z", "zlib", "libz-mingw-w64-dev"), LIBXCRYPT] if windows else [Library("", "openssl", "libssl-dev")]),
+        *([ZLIB, LIBXCRYPT] if windows else [Library("", "openssl", "libssl-dev")]),
     ]
 
 
-def unpack_headers(tools: Toolchain) -> None:
-    debian_archive.unpack("amd64", [library.headers for library in for_system(tools.system)], tools.root)
+def adapt_headers(tools: Toolchain) -> None:
     include = tools.root / "usr/include"
     (include / "config.h").touch()  # libmd includes it
     if tools.system == "windows":
-        generate_libxcrypt_headers(include)
+        generate_libxcrypt_headers(debian_archive.source(sysroot.packages(tools)[LIBXCRYPT.headers]), include)
         generated = include / "snappy-stubs-public.h"  # says that there is a sys/uio.h
         generated.write_text(generated.read_text().replace("#if 1 ", "#if 0 ").replace("#if !1 ", "#if !0 "))
-        for name in "include/zconf.h", "include/zlib.h", "lib/libz.a":  # the one library that Debian has ready
-            (tools.root / "usr/x86_64-w64-mingw32" / name).rename(tools.root / "usr" / name)
 
 
-def build(tools: Toolchain, flags: Sequence[str] = ()) -> None:
-    """Puts the headers, the libraries and their files for pkg-config into the root, unless they are there."""
+def build(tools: Toolchain, flags: Sequence[str] = (), installed: Sequence[Package] = ()) -> None:
+    """Puts the current headers, libraries and pkg-config files into the root. See sysroot.update() for `installed`."""
     needed = for_system(tools.system)
+    current = debian_archive.versions("amd64", [library.headers for library in needed])
+    sysroot.update(tools, "amd64", {library.headers: current[library.headers] for library in needed}, installed)
     descriptions = tools.root / tools.libdir / "pkgconfig"
     if not all((descriptions / f"{library.pkg_config.split()[0]}.pc").exists() for library in needed):
-        unpack_headers(tools)
+        adapt_headers(tools)
         descriptions.mkdir(exist_ok=True)
-    versions = debian_archive.versions("amd64", [library.headers for library in needed])
+    packages = sysroot.packages(tools)
     for library in needed:
-        if library.source:
-            source = debian_archive.source(library.source)
+        if library.files:
+            source = debian_archive.source(packages[library.headers])
             files = sorted(path for pattern in library.files.split() for path in source.glob(pattern))
             own_flags = library.flags.format(source=source, root=tools.root).split()
             tools.add_library(library.name, files, [*flags, *own_flags])
-        version = versions[library.headers].partition("-")[0]
+        version = packages[library.headers].version.partition("-")[0]
         for package in library.pkg_config.split():
             (descriptions / f"{package}.pc").write_text(
                 f"Name: {package}\nDescription:\nVersion: {version}\n"

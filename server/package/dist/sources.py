@@ -9,6 +9,11 @@ from pathlib import Path
 from server.package.dist.commands import ROOT, output_of, run
 
 
+def version_in(meson_build: str) -> str:
+    """Returns Pipit's version, given the text of the top meson.build."""
+    return str(re.findall(r"\bversion: '([^']+)'", meson_build)[0])
+
+
 def is_checkout() -> bool:
     """False in an unpacked source archive, even if it is inside another project's repository."""
     return (ROOT / ".git").exists()
@@ -20,7 +25,7 @@ def pack_source(folder: Path) -> Path:
         raise SystemExit("The source archive needs a git checkout of Pipit.")
     if output_of("git", "status", "--porcelain"):
         print("Warning: the source archive omits your uncommitted changes. The other archives include them.", file=sys.stderr)
-    version = re.findall(r"\bversion: '([^']+)'", output_of("git", "show", "HEAD:meson.build"))[0]
+    version = version_in(output_of("git", "show", "HEAD:meson.build"))
     archive = folder / f"pipit-{version}.tar.gz"
     run("git", "-c", "tar.umask=022", "archive", f"--prefix=pipit-{version}/", "--output", archive, "HEAD")
     return archive

@@ -3,11 +3,10 @@
 glibc is linked, because its allocator is faster than musl's, and because Debian has nearly every library ready
 for it, with security updates.
 """
-import json
 import shutil
 from dataclasses import dataclass
 
-from server.package.dist import debian_archive
+from server.package.dist import debian_archive, sysroot
 from server.package.dist.commands import ROOT, output_of
 from server.package.dist.toolchain import Toolchain
 
@@ -25,10 +24,13 @@ CPUS = {
     "x86_64": Cpu("amd64", "x86_64", "x86_64-linux-gnu"),
     "aarch64": Cpu("arm64", "aarch64", "aarch64-linux-gnu"),
     # Without NEON, which some of these CPUs lack. Their glibc cannot start a static PIE.
-    "armv7": Cpu("armhf", "arm", "arm-linux-gnueabihf", ("-march=armv7-a", "-mfpu=vfpv3-d16", "-mthumb"), "-static"),
+    # Debian's libraries have a 64-bit time_t, and so must the code that calls them.
+    "armv7": Cpu("armhf", "arm", "arm-linux-gnueabihf",
+                 ("-march=armv7-a", "-mfpu=vfpv3-d16", "-mthumb", "-D_TIME_BITS=64", "-D_FILE_OFFSET_BITS=64"), "-static"),
 }
+# Debian's OpenSSL needs zstd.
 LIBRARIES = ("libc6-dev", "libcrypt-dev", "liblz4-dev", "libmd-dev", "libsimdjson-dev", "libsnappy-dev",
-             "libsodium-dev", "libssl-dev", "libuv1-dev", "libwslay-dev", "libxxhash-dev", "zlib1g-dev")
+             "libsodium-dev", "libssl-dev", "libuv1-dev", "libwslay-dev", "libxxhash-dev", "libzstd-dev", "zlib1g-dev")
 HARDENING = ("-fstack-protector-strong", "-D_FORTIFY_SOURCE=2")
 # Tests are only configured. `./dev platforms` builds some of them, and so tests the very objects that are shipped.
 OPTIONS = ("--buildtype=release", "-Dstatic_broker=true", "-Ddefault_library=static", "-Dtls=openssl",
@@ -37,13 +39,8 @@ OPTIONS = ("--buildtype=release", "-Dstatic_broker=true", "-Ddefault_library=sta
 
 def linked_packages() -> list[str]:
     """The packages whose code ends up in the broker."""
-    gcc = output_of("g++", "-dumpversion").strip()
+    gcc = output_of("g++", "-dumpversion").strip()  # this machine's clang may not compile a newer libstdc++
     return [*LIBRARIES, f"libgcc-{gcc}-dev", f"libstdc++-{gcc}-dev"]
-
-
-def unpacked_versions(tools: Toolchain) -> dict[str, str]:
-    listing = tools.root / "versions.json"
-    return dict(json.loads(listing.read_text())) if listing.exists() else {}
 
 
 def toolchain(name: str) -> Toolchain:
@@ -55,17 +52,13 @@ def toolchain(name: str) -> Toolchain:
                  "-Wl,--whole-archive,-lname_lookup,--no-whole-archive"]
     tools = Toolchain(folder, "linux", cpu.family, [*cache, "clang", *flags], [*cache, "clang++", *flags], ["llvm-ar"],
                       link_args, libdir=f"usr/lib/{cpu.triple}")
-    versions = debian_archive.versions(cpu.architecture, [*linked_packages(), "doctest-dev"])
-    if versions != unpacked_versions(tools):
-        shutil.rmtree(folder, ignore_errors=True)
-        debian_archive.unpack(cpu.architecture, versions, tools.root)
-        (tools.root / "versions.json").write_text(json.dumps(versions, indent=1))
+    sysroot.update(tools, cpu.architecture, debian_archive.versions(cpu.architecture, [*linked_packages(), "doctest-dev"]))
     return tools
 
 
 def add_missing_libraries(tools: Toolchain) -> None:
-    """Debian has no static simdjson and wslay."""
-    simdjson, wslay = debian_archive.source("simdjson"), debian_archive.source("wslay")
+    """Debian has no static wslay, and its static simdjson needs libstdc++ 13 or later."""
+    simdjson, wslay = (debian_archive.source(sysroot.packages(tools)[name]) for name in ("libsimdjson-dev", "libwslay-dev"))
     release = ["-O2", "-DNDEBUG", "-ffunction-sections", "-fdata-sections"]
     tools.add_library("simdjson", [simdjson / "singleheader/simdjson.cpp"], [*release, "-std=c++17"])
     tools.add_library("wslay", sorted(wslay.glob("lib/*.c")), [*release, "-DHAVE_ARPA_INET_H"])

@@ -47,7 +47,7 @@ class Toolchain:
             compiler = self.cc if source.suffix == ".c" else self.cxx
             run(*compiler, "-w", *position_independent, *flags, "-c", source, "-o", output, cwd=scratch)
 
-        with ThreadPoolExecutor(os.cpu_count()) as threads:
+        with ThreadPoolExecutor(int(JOBS[1]) if JOBS else os.cpu_count()) as threads:
             list(threads.map(compile_one, sources, objects))
         run(*self.ar, "rcs", library, *objects, cwd=scratch)
         shutil.rmtree(scratch)

@@ -2,13 +2,21 @@
 import shutil
 from pathlib import Path
 
-from server.package.dist import libraries
+from server.package.dist import debian_archive, libraries
 from server.package.dist.commands import ROOT, output_of
 from server.package.dist.toolchain import Toolchain
 
 TRIPLE = "x86_64-w64-mingw32"
 FOLDER = ROOT / "build/static/windows"
 OPTIONS = ("-Dtls=mbedtls", "-Dnkeys=enabled")
+# The C and C++ runtime libraries, which are installed on this machine.
+MINGW_PACKAGES = ("mingw-w64-x86-64-dev", "gcc-mingw-w64-x86-64-posix", "g++-mingw-w64-x86-64-posix")
+
+
+def linked_packages() -> list[str]:
+    """Returns the packages whose code ends up in the broker."""
+    return [*(library.headers for library in libraries.for_system("windows") if library.pkg_config != "doctest"),
+            *MINGW_PACKAGES]
 
 
 def toolchain() -> Toolchain:
@@ -24,7 +32,8 @@ def toolchain() -> Toolchain:
     tools = Toolchain(FOLDER, "windows", "x86_64", [*cache, "clang", *flags],
                       [*cache, "clang++", *flags, *standard_library], ["llvm-ar"], link_args,
                       more_binaries=["c_ld = 'lld'", "cpp_ld = 'lld'", f"windres = '{TRIPLE}-windres'"])
-    libraries.build(tools, ["-O2", "-DNDEBUG", "-ffunction-sections", "-fdata-sections"])
+    libraries.build(tools, ["-O2", "-DNDEBUG", "-ffunction-sections", "-fdata-sections"],
+                    debian_archive.installed(MINGW_PACKAGES))
     return tools
 
 

@@ -10,8 +10,9 @@ import sys
 import tempfile
 from pathlib import Path
 
-from server.package.dist import archives, debian_archive, static_broker
+from server.package.dist import archives, debian_archive, notices, static_broker
 from server.package.dist.commands import ROOT, run
+from server.package.dist.debian_archive import Package
 
 FOLDER = ROOT / "build/image"
 SOURCES = Path(__file__).parent
@@ -20,17 +21,19 @@ ELF_MACHINES = {62: "x86_64", 183: "aarch64", 40: "armv7"}
 PACKAGES = ("busybox-static", "ca-certificates", "tzdata")
 # For health checks and hooks that run without a shell. The shell finds all other commands of BusyBox by itself.
 COMMANDS = ("ash", "cat", "cmp", "env", "grep", "kill", "ls", "nc", "ps", "sh", "sleep", "test", "wget")
-NOTICE = """The image contains files from these packages of Debian "{release}". The files in this folder have their copyright
+NOTICE = """The image contains files from these Debian packages. The files in this folder have their copyright
 notices and licences. Those of the broker are in ../pipit.
 
 {packages}
 
-`apt-get source PACKAGE=VERSION` fetches the source of a package. BusyBox is linked with glibc, which is under the LGPL.
+On that Debian release, `apt-get source SOURCE=VERSION` fetches the source of a package.
+BusyBox is linked with glibc, which is under the LGPL.
 """
 
 
-def write_system(system: Path, packages: Path, versions: dict[str, str]) -> None:
-    """The files of the image that are not Pipit's. PACKAGES are unpacked or installed in `packages`."""
+def write_system(system: Path, contents: list[Package]) -> None:
+    """Writes the files of the image that are not Pipit's. `contents` describes PACKAGES."""
+    [packages] = {Path(package.root) for package in contents}
     for name in "bin", "etc/ssl/certs", "root", "tmp", "usr/local/bin", "usr/share/doc/pipit", "var/run":
         (system / name).mkdir(parents=True)
     (system / "tmp").chmod(0o1777)
@@ -46,20 +49,22 @@ def write_system(system: Path, packages: Path, versions: dict[str, str]) -> None
     authorities = sorted((packages / "usr/share/ca-certificates/mozilla").glob("*.crt"))
     (system / "etc/ssl/certs/ca-certificates.crt").write_bytes(
         b"".join(path.read_bytes().rstrip() + b"\n" for path in authorities))
-    archives.write_licenses(system / "usr/share/doc/system", packages, versions, NOTICE)
+    notices.write_licenses(system / "usr/share/doc/system", contents, NOTICE)
 
 
-def build(cpu: str, broker: Path, packages: Path, versions: dict[str, str], image: Path) -> None:
-    """Writes the file `image`. A folder `licenses` beside `broker`, as in an archive of `./dev dist`, goes with it."""
+def build(cpu: str, broker: Path, contents: list[Package], image: Path) -> None:
+    """Writes the file `image`. It includes the licences and the SBOM that `./dev dist` has put beside `broker`."""
     with tempfile.TemporaryDirectory(prefix="pipit-image-") as scratch:
         context = Path(scratch, "context")
         system = context / "system"
-        write_system(system, packages, versions)
+        write_system(system, contents)
         (system / "usr/local/bin/nats-server").symlink_to("pipit")
         (system / "nats-server").symlink_to("usr/local/bin/pipit")
         shutil.copyfile(ROOT / "LICENSE", system / "usr/share/doc/pipit/LICENSE")
         if (licenses := broker.with_name("licenses")).is_dir():
             shutil.copytree(licenses, system / "usr/share/doc/pipit/licenses")
+        if (sbom := broker.with_name(notices.SBOM)).is_file():
+            shutil.copyfile(sbom, system / "usr/share/doc/pipit" / sbom.name)
         for source, name, mode in ((broker, "pipit", 0o755), (SOURCES / "nats-server.conf", "nats-server.conf", 0o644),
                                    (SOURCES / "docker-entrypoint.sh", "docker-entrypoint.sh", 0o755)):
             shutil.copyfile(source, context / name).chmod(mode)
@@ -75,9 +80,7 @@ def build_from_mirror(cpu: str, broker: Path) -> Path:
     architecture = static_broker.CPUS[cpu].architecture
     packages, image = FOLDER / "packages" / cpu, FOLDER / f"pipit-{cpu}.tar"
     shutil.rmtree(packages, ignore_errors=True)
-    current = debian_archive.versions(architecture, PACKAGES)
-    debian_archive.unpack(architecture, PACKAGES, packages)
-    build(cpu, broker, packages, {package: current[package] for package in PACKAGES}, image)
+    build(cpu, broker, debian_archive.unpack(architecture, PACKAGES, packages), image)
     return image
 
 
