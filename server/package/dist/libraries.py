@@ -69,9 +69,7 @@ def for_system(system: str) -> list[Library]:
         Library("snappy", "snappy", "libsnappy-dev", "snappy.cc snappy-c.cc snappy-s*.cc"),
         Library("wslay", "libwslay", "libwslay-dev", "lib/*.c",
                 "-DHAVE_WINSOCK2_H" if windows else "-DHAVE_ARPA_INET_H"),
-        # Without its header for aliases, which macOS does not have.
-        Library("md", "libmd", "libmd-dev", "src/sha1.c src/sha2.c",
-                "-DLIBMD_LOCAL_LINK_H" + (" -include sys/param.h" if windows else "")),
+        Library("md", "libmd", "libmd-dev", "src/sha1.c src/sha2.c"),
         Library("sodium", "libsodium", "libsodium-dev", "src/libsodium/**/*.c",
                 "-DCONFIGURED -DNATIVE_LITTLE_ENDIAN -D_GNU_SOURCE -Wno-implicit-function-declaration "
                 "-I{source}/src/libsodium/include/sodium -I{root}/usr/include/sodium"),
