@@ -38,7 +38,7 @@ SENT = b"HMSG telemetry."
 
 def slow_disk():
     if not os.environ.get("SYNC_GATE_SO"):
-        raise Skipped("SYNC_GATE_SO is not set")
+        raise Skipped("no library can be preloaded: SYNC_GATE_SO is not set")
     return SlowDisk(os.environ["SYNC_GATE_SO"])
 
 
