@@ -54,8 +54,8 @@ def parts(seed: int) -> dict[str, list[Run]]:
                  simulation("store_sim", 1, 10_000, "no_sync"),
                  simulation("store_sim", 1, 30_000, "late_sync"),
                  simulation("consumer_sim", seed, scaled(1_000_000))],
-        **{f"kills-{part + 1}": [script("torture/kill_test.py", "--cycles", scaled(2500), "--seed", seeds[part]),
-                                 simulation("bit_flips", max(round(1 / SCALE), 1), part)] for part in range(4)},
+        **{f"kills-{part + 1}": [script("torture/kill_test.py", "--cycles", scaled(2000), "--seed", seeds[part]),
+                                 simulation("bit_flips", max(round(1 / SCALE), 1), part)] for part in range(5)},
         **{f"power-{part + 1}": [simulation("store_sim", first, scaled(250_000)) for first in seeds[2 * part:][:2]]
            for part in range(2)},
         **{f"retention-{part + 1}": [script("jetstream/api/retention_model_test.py", "--seed", seeds[part],
