@@ -141,7 +141,8 @@ test(`${pageCount} pages show each message once and in order through ${killCount
   await inTabs("until", () => visitors.every((one) => one.pipit.waiting.length === 0));
   const rooms = await storedTexts(), all = Object.values(rooms).flat();
   for (const [page, texts] of sent.entries()) deepEqual(all.filter((text) => text.startsWith(`p${page}:`)), texts);
-  const members = Object.fromEntries(Object.keys(rooms).map((room) => [room, sent.filter((_, page) => roomOf(page) === room).length]));
+  const members = {};
+  for (const page of sent.keys()) members[roomOf(page)] = (members[roomOf(page)] ?? 0) + 1;
   await inTabs("until", (texts) => visitors.every((one) => one.shown.at(-1) === texts[one.options.subject]?.at(-1)), rooms);
   await inTabs("until", (counts) => visitors.every((one) => !one.isPartial && one.people?.length === counts[one.options.subject]), members);
   // A page that was reloaded begins with the last messages.
