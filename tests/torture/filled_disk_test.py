@@ -18,7 +18,7 @@ from tests.support.nats_client import NatsClient
 from tests.support.server_process import ServerProcess, Skipped, check, equal, tap, wait_until
 
 PIPIT = str(Path(sys.argv[1]).resolve())
-MEGABYTES = int(sys.argv[3]) if sys.argv[3:] else 1
+MEGABYTES = int(sys.argv[3]) if __name__ == "__main__" and sys.argv[3:] else 1  # importers have other arguments
 PAYLOAD = os.urandom(10_000)
 # The size of the image, and the program that formats it.
 FILE_SYSTEMS = {"tmpfs": None, "ext4": ("40M", "mkfs.ext4 -q -m 0"), "XFS": ("300M", "mkfs.xfs -q"), "btrfs": ("128M", "mkfs.btrfs -q")}
