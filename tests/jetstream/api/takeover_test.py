@@ -259,9 +259,9 @@ def accounts_and_keys(store):
     with_key = partial(start, PIPIT, store, env=os.environ | {"PIPIT_IMPORT_KEY": "a secret"})
     said = refusal(start(PIPIT, store, more=accounts(A=1)), store)
     check(re.search("A > S: it is encrypted; .* PIPIT_IMPORT_KEY.*B > S: there is no account B; add", said), said)
-    for skipping in with_key("import_nats_store: false"), with_key(args=["--import_nats_store=false"]):
-        with skipping as server:
-            server.wait_log(r"\[WRN\] The store directory holds 4 streams of a nats-server")
+    for setting, flags in ("import_nats_store: false", []), ("", ["--import_nats_store=false"]):
+        with with_key(setting, args=flags) as server:
+            server.ready().wait_log(r"\[WRN\] The store directory holds 4 streams of a nats-server")
     with with_key(more=accounts(A=1, B=1)) as server, login(server.ready(), "b") as client:
         equal(counts(client), {"S": 2, "T": 1})
 
