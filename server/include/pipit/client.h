@@ -216,9 +216,9 @@ class PIPIT_API Client {
   // Drains all subscriptions, waits for the calls of this client that their callbacks have begun and for
   // those that follow from them, flushes, and closes the client, also if the time is over first
   // (Errc::timeout). It waits for the jobs of JetStream::work(). It also waits for unanswered requests of a
-  // Service, and until each SyncSubscription is empty whose latest next() came from another thread. If only
-  // these two remain at the timeout, it succeeds, and the queues stay readable.
-  // Not in a callback or on the home thread.
+  // Service, and for each SyncSubscription whose latest next() came from another thread: until its queue is
+  // empty, and the program has destroyed its messages that have a reply subject. If only these two remain at
+  // the timeout, it succeeds, and the queues stay readable. Not in a callback or on the home thread.
   Result<void> drain(std::chrono::milliseconds timeout) noexcept;
   // Does not wait. `on_done` is the last callback of the client, which is closed by then.
   Result<void> drain(std::chrono::milliseconds timeout, OnResult<void> on_done) noexcept;
