@@ -153,7 +153,7 @@ std::vector<ConsumerRef> page_of(std::vector<ConsumerRef> all, uint64_t offset, 
   return all;
 }
 
-// Calls `respond` when the backlog that a committed change has released is gone.
+// Calls `respond` after the stream has deleted the backlog that the committed change has released.
 void after_sweep(RequestState& state, ConsumerChange change,
                  std::function<ApiOutcome(ApiCall&, ConsumerChange&)> respond) {
   state.awaited.set_signal(change.swept);
