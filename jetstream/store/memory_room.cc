@@ -54,7 +54,8 @@ bool memory_stream_may_grow(const MemoryOwner& owner, int64_t max_bytes, uint64_
 // The step grows with the stream, because there may be very many small ones.
 void MemoryStream::report_memory() {
   constexpr uint64_t kLargestStep = uint64_t{32} << 10;
-  const uint64_t held = pool_.resident() + removed_bytes, step = std::min(held / 32, kLargestStep);
+  const uint64_t held = pool_.resident() + removed_bytes + removed_lately.memory();
+  const uint64_t step = std::min(held / 32, kLargestStep);
   if (charge.bytes() - held > 2 * step) charge.set(static_cast<size_t>(held + step));
   reusable_ = std::clamp<uint64_t>(reusable_, pool_.used(), pool_.resident() + kReusedBytes);
   granted_ = std::min<uint64_t>(granted_, pool_.resident() + kReusedBytes);

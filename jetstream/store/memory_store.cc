@@ -327,30 +327,35 @@ Lookup<StoredMessage> MemoryStore::last_match(StreamId id, const SubjectFilter& 
 
 Result<Counted> MemoryStore::count_again(StreamId id, const SubjectFilter& filter, uint64_t from,
                                          const Counted& before, Patience patience) {
-  std::optional<CountChanges> changes;
-  Counted now;
+  Counted now = before;
   bool is_cheap = false;  // a recount costs less than an update
-  {
-    auto held = hold(id);
-    if (!held) return held.take_error();
-    const Hold& stream = held.value();
-    now = {before.messages, stream->last_seq, from, stream->removals};
-    constexpr uint64_t kShortBacklog = 128;
-    const uint64_t messages = stream->messages.size();
-    is_cheap = messages <= kShortBacklog || from >= stream->last_seq - kShortBacklog ||
-               (stream->messages.begin()->first + messages > stream->last_seq &&
-                stream->is_all_taken_by(filter));
-    if (!is_cheap) {
-      changes = stream->changes_since(before, from, patience);
-      stream->removed_lately.begin(stream->removals, stream->messages.size());
+  // The update runs in steps, so that publishers get the stream's lock in between.
+  for (uint64_t work = 0;; work += MemoryStream::kCountStep) {
+    std::optional<CountChanges> changes;
+    bool is_current = false;
+    {
+      auto held = hold(id);
+      if (!held) return held.take_error();
+      const Hold& stream = held.value();
+      constexpr uint64_t kShortBacklog = 128;
+      const size_t messages = stream->messages.size();
+      is_cheap = messages <= kShortBacklog || from >= stream->last_seq - kShortBacklog ||
+                 (stream->messages.begin()->first + messages > stream->last_seq &&
+                  stream->is_all_taken_by(filter));
+      if (is_cheap) break;
+      if (work + (stream->removals - now.removals) <
+          stream->recount_threshold(filter, before, from))
+        changes = stream->advance_count(now, from);
+      stream->removed_lately.begin(stream->removals, messages, stream->bytes);
+      is_current =
+          now.removals == stream->removals && now.from == from && now.through == stream->last_seq;
     }
-  }
-  if (changes) {
+    if (!changes || (patience == Patience::now && !is_current)) break;
     now.messages += static_cast<uint64_t>(changes->sum([&filter](std::string_view subject) {
       return filter.literal.empty() ? !filter.matches || filter.matches(subject)
                                     : subject == filter.literal;
     }));
-    return now;
+    if (is_current) return now;
   }
   if (patience == Patience::now && !is_cheap) return too_slow();
   auto found = find(id);

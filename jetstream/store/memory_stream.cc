@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <cstring>
 #include <deque>
+#include <iterator>
 #include <optional>
 #include <utility>
 
@@ -15,7 +16,6 @@ constexpr size_t kLookedAtOnce = 1024;   // messages, or subjects
 constexpr int kSubjectsLookedAt = 4096;  // subjects and messages
 constexpr size_t kFoundAtOnce = 16;      // of a subject, which may lie far apart
 constexpr size_t kNodeOverhead = 64;     // of an entry of a map, and its texts
-constexpr size_t kChangesMost = 4096;    // that are cheaper than a new count
 
 bool is_wanted(const SubjectFilter& filter, std::string_view subject) {
   return !filter.matches || filter.matches(subject);
@@ -418,33 +418,47 @@ void MemoryStream::remember(const SubjectFilter& filter, const LastMatch& match)
   last_matches.insert_or_assign(std::string(filter.name), match);
 }
 
-std::optional<CountChanges> MemoryStream::changes_since(const Counted& before, uint64_t from,
-                                                        Patience patience) const {
-  if (before.through == 0 || std::max(from, before.from) > before.through + 1) return {};
-  const uint64_t most =
-      patience == Patience::now
-          ? kChangesMost
-          : std::clamp<uint64_t>(before.messages, kChangesMost, RecentRemovals::kMaxCapacity);
-  if (removals - before.removals > most) return {};
+std::optional<CountChanges> MemoryStream::advance_count(Counted& count, uint64_t from) const {
+  if (count.through == 0 || std::max(from, count.from) > count.through + 1) return {};
   CountChanges changes;
-  bool are_few = true;
-  const auto add = [&](Messages::const_iterator at, uint64_t end, bool came) {
-    for (; are_few && at != messages.end() && at->first < end; ++at) {
-      changes.add(at->second.subject->first, came);
-      are_few = changes.size() <= most;
-    }
+  const uint64_t reached = std::min<uint64_t>(removals, count.removals + kCountStep);
+  const auto subtract = [&](uint64_t seq, std::string_view subject) {
+    if (seq >= count.from && seq <= count.through) changes.add(subject, false);
   };
-  add(messages.lower_bound(before.through + 1), ~uint64_t{0}, true);
-  add(messages.lower_bound(before.from), from, false);
-  add(messages.lower_bound(from), before.from, true);
-  if (!are_few) return {};
-  const bool are_known =
-      removals == before.removals ||
-      removed_lately.visit_after(before.removals, [&](uint64_t seq, std::string_view subject) {
-        if (seq >= before.from && seq <= before.through) changes.add(subject, false);
-      });
-  if (!are_known) return {};
+  if (!removed_lately.visit(count.removals, reached, subtract)) return {};
+  count.removals = reached;
+  // The bounds may move only while the count agrees with the messages that exist now.
+  if (reached < removals) return changes;
+
+  const size_t full = changes.size() + kCountStep;
+  // Returns the first sequence that did not fit, or `end`.
+  const auto add = [&](uint64_t begin, uint64_t end, bool came) {
+    for (auto at = messages.lower_bound(begin); at != messages.end() && at->first < end; ++at) {
+      if (changes.size() == full) return at->first;
+      changes.add(at->second.subject->first, came);
+    }
+    return end;
+  };
+  for (auto at = std::make_reverse_iterator(messages.lower_bound(count.from));
+       at != messages.rend() && at->first >= from; ++at) {
+    if (changes.size() == full) return changes;
+    changes.add(at->second.subject->first, true);
+    count.from = at->first;
+  }
+  count.from = add(count.from, from, false);
+  count.through = add(count.through + 1, last_seq + 1, true) - 1;
   return changes;
+}
+
+uint64_t MemoryStream::recount_threshold(const SubjectFilter& filter, const Counted& count,
+                                         uint64_t from) const {
+  uint64_t steps = count.messages;
+  // A recount of the whole stream only adds up the totals of its subjects.
+  if (messages.empty() || from <= messages.begin()->first)
+    steps = !filter.literal.empty() || is_all_taken_by(filter)
+                ? 1
+                : std::min<uint64_t>(steps, subjects.size());
+  return std::max<uint64_t>(steps, kCountStep);
 }
 
 uint64_t MemoryStream::find_id(MessageId id, int64_t since_ns) const {

@@ -81,7 +81,7 @@ class MemoryStream {
   uint64_t snapshots_through = 0;  // no snapshot has a later message
   uint64_t removals = 0;
   uint32_t snapshots = 0;
-  RecentRemovals removed_lately;  // for changes_since()
+  RecentRemovals removed_lately;  // for advance_count()
 
   uint64_t counted(const Message& message) const {
     return counted_as(message.subject->first.size(), message.headers_size, message.payload_size);
@@ -132,10 +132,14 @@ class MemoryStream {
   std::map<std::string, LastMatch, std::less<>> last_matches;
   void remember(const SubjectFilter& filter, const LastMatch& match);
 
-  // The messages that were stored or deleted since `before` was counted, and those before `from`. nullopt: they are
-  // too many, or the stream does not remember them all, so the caller has to count again.
-  std::optional<CountChanges> changes_since(const Counted& before, uint64_t from,
-                                            Patience patience) const;
+  // Moves the bounds of `count` towards `from` and the stream's present state, by at most
+  // kCountStep removals and as many messages. Returns the changes that the caller must apply to
+  // `count.messages`, or nullopt if the caller has to recount.
+  static constexpr size_t kCountStep = 4096;
+  std::optional<CountChanges> advance_count(Counted& count, uint64_t from) const;
+  // Returns the number of changes above which a recount is cheaper than advance_count().
+  uint64_t recount_threshold(const SubjectFilter& filter, const Counted& count,
+                             uint64_t from) const;
 
   uint64_t find_id(MessageId id, int64_t since_ns) const;
   // Forgets the ids of removed messages whose duplicate window is over. Returns when to call it again; 0: it has no ids.

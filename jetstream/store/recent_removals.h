@@ -45,13 +45,11 @@ class CountChanges {
 
 class RecentRemovals {
  public:
-  static constexpr size_t kMinCapacity = 4096, kMaxCapacity = 32768;
-  static constexpr size_t kMostBytes = 1 << 20;  // of subjects
-
   // Starts recording. `removals` is the number of removals so far. The capacity grows with the
-  // stream, because the cost of a recount does.
-  void begin(uint64_t removals, size_t messages) {
-    capacity_ = std::clamp(messages / 8, kMinCapacity, kMaxCapacity);
+  // stream, so the recount after an overflow costs at most eight steps for each removal.
+  void begin(uint64_t removals, size_t messages, uint64_t stream_bytes) {
+    capacity_ = std::max(messages / 8, kMinCapacity);
+    max_bytes_ = std::max(stream_bytes / 8, kMinBytes);
     if (!is_kept_) since_ = removals;
     is_kept_ = true;
     not_asked_for_ = 0;
@@ -64,30 +62,36 @@ class RecentRemovals {
     }
     all_.push_back({number, seq, std::string(subject)});
     bytes_ += subject.size();
-    while (all_.size() > capacity_ || bytes_ > kMostBytes) {
+    while (all_.size() > capacity_ || bytes_ > max_bytes_) {
       since_ = all_.front().number;
       bytes_ -= all_.front().subject.size();
       all_.pop_front();
     }
   }
-  // Calls visit(seq, subject) for each removal after the first `removals`. Returns false if they
-  // are no longer recorded.
+  // Calls visit(seq, subject) for the removals with numbers above `after`, up to `through`. Returns
+  // false if they are no longer recorded.
   template <class Visit>
-  bool visit_after(uint64_t removals, const Visit& visit) const {
-    if (!is_kept_ || removals < since_) return false;
-    for (auto at = std::ranges::upper_bound(all_, removals, {}, &One::number); at != all_.end();
-         ++at)
+  bool visit(uint64_t after, uint64_t through, const Visit& visit) const {
+    if (after == through) return true;
+    if (!is_kept_ || after < since_) return false;
+    for (auto at = std::ranges::upper_bound(all_, after, {}, &One::number);
+         at != all_.end() && at->number <= through; ++at)
       visit(at->seq, at->subject);
     return true;
   }
+  size_t memory() const { return all_.size() * sizeof(One) + bytes_; }
 
  private:
+  static constexpr size_t kMinCapacity = 4096;
+  static constexpr uint64_t kMinBytes = 1 << 20;
+
   struct One {
     uint64_t number, seq;
     std::string subject;
   };
   bool is_kept_ = false;
-  uint64_t since_ = 0;  // all later removals are recorded
+  uint64_t since_ = 0;      // all later removals are recorded
+  uint64_t max_bytes_ = 0;  // of subjects
   size_t capacity_ = 0, not_asked_for_ = 0, bytes_ = 0;
   std::deque<One> all_;  // `number` rises by one
 };

@@ -211,6 +211,55 @@ TEST_CASE(
   CHECK(cost_of_update<InFile>(kBacklog, 8100) < kMatching / 2);
 }
 
+TEST_CASE_FIXTURE(Fixture<InMemory>,
+                  "in memory, the update after many changes tests only the changed messages") {
+  constexpr uint64_t kBacklog = 270'000, kChanges = 33'000, kMatching = kChanges / 3 * 2;
+  make();
+  add_jobs(*this, kBacklog);
+  uint64_t tested = 0;
+  const SubjectFilter filter = jobs_of_a(tested);
+  Counted counted = store->count(id, filter, 4).value();
+  const auto update = [&](uint64_t from, uint64_t expected) {
+    CHECK(!store->count_again(id, filter, from, counted, Patience::now).ok());
+    tested = 0;
+    counted = store->count_again(id, filter, from, counted, Patience::wait).value();
+    CHECK(counted.messages == expected);
+    CHECK(tested == kChanges);
+  };
+  REQUIRE(store->remove(id, {100'001, 100'000 + kChanges}, false).ok());
+  update(4, counted.messages - kMatching);
+  add_jobs(*this, kChanges);
+  update(4, counted.messages + kMatching);
+  update(4 + kChanges, counted.messages - kMatching);
+  update(4, counted.messages + kMatching);
+}
+
+TEST_CASE_FIXTURE(Fixture<InMemory>,
+                  "in memory, a count stays exact if the stream changes during its update") {
+  make();
+  add_jobs(*this, 40'000);
+  uint64_t tested = 0, removed = 0;
+  const SubjectFilter filter = jobs_of_a(tested);
+  // The store calls the filter of an update without its lock, so the filter can act as a publisher.
+  SubjectFilter with_writer = filter;
+  with_writer.matches = [&](std::string_view subject) {
+    if (tested % 10 == 0 && tested < 4000) {
+      const uint64_t seq = 2 + ++removed * 7919 % 40'000;
+      REQUIRE(store->remove(id, {seq, seq}, false).ok());
+      add_jobs(*this, 1);
+    }
+    return filter.matches(subject);
+  };
+  Counted counted = store->count(id, filter, 2).value();
+  for (const uint64_t from : {9000U, 2U}) {
+    add_jobs(*this, 5000);
+    tested = 0;
+    counted = store->count_again(id, with_writer, from, counted, Patience::wait).value();
+    CHECK(counted.messages == store->list(id, filter, from, SIZE_MAX).value().size());
+  }
+  CHECK(removed == 800);
+}
+
 TEST_CASE_FIXTURE(Fixture<InMemory>, "a search for two patterns skips the subjects between them") {
   make();
   for (int i = 0; i < 10'000; ++i) add("k.user." + std::to_string(i) + ".name");
