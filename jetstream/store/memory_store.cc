@@ -328,7 +328,8 @@ Lookup<StoredMessage> MemoryStore::last_match(StreamId id, const SubjectFilter& 
 Result<Counted> MemoryStore::count_again(StreamId id, const SubjectFilter& filter, uint64_t from,
                                          const Counted& before, Patience patience) {
   Counted now = before;
-  bool is_cheap = false;  // a recount costs less than an update
+  bool is_cheap = false;                 // a recount costs less than an update
+  std::optional<uint64_t> recount_cost;  // estimated only if one step is not enough
   // The update runs in steps, so that publishers get the stream's lock in between.
   for (uint64_t work = 0;; work += MemoryStream::kCountStep) {
     std::optional<CountChanges> changes;
@@ -337,16 +338,23 @@ Result<Counted> MemoryStore::count_again(StreamId id, const SubjectFilter& filte
       auto held = hold(id);
       if (!held) return held.take_error();
       const Hold& stream = held.value();
-      constexpr uint64_t kShortBacklog = 128;
+      constexpr uint64_t kShortBacklog = MemoryStream::kShortBacklog;
       const size_t messages = stream->messages.size();
       is_cheap = messages <= kShortBacklog || from >= stream->last_seq - kShortBacklog ||
                  (stream->messages.begin()->first + messages > stream->last_seq &&
                   stream->is_all_taken_by(filter));
       if (is_cheap) break;
-      if (work + (stream->removals - now.removals) <
-          stream->recount_threshold(filter, before, from))
-        changes = stream->advance_count(now, from);
       stream->removed_lately.begin(stream->removals, messages, stream->bytes);
+      if (before.through == 0) break;
+      const uint64_t cost = work + (stream->removals - now.removals);
+      if (cost >= MemoryStream::kCountStep && !recount_cost) {
+        if (patience == Patience::now) break;
+        if (const auto few = stream->count_if_few(filter, from))
+          return Counted{*few, stream->last_seq, from, stream->removals};
+        recount_cost = stream->recount_cost(filter, from);
+      }
+      if (recount_cost && cost > *recount_cost) break;
+      changes = stream->advance_count(now, from);
       is_current =
           now.removals == stream->removals && now.from == from && now.through == stream->last_seq;
     }

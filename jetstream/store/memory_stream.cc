@@ -218,6 +218,8 @@ MemoryStream::Messages::iterator MemoryStream::remove(Messages::iterator message
     removed.emplace(message->first, Removed{stored(message), removals});
     removed_bytes += sizeof(Removed) + kNodeOverhead + counted(gone);
   }
+  // A count on a snapshot may or may not include an erased message, so it cannot be updated.
+  if ((erase && snapshots > 0) || messages.size() <= kShortBacklog) removed_lately.stop();
   removed_lately.add(removals, message->first, gone.subject->first);
   Subject& chain = gone.subject->second;
   (gone.prev != 0 ? messages.at(gone.prev).next : chain.first) = gone.next;
@@ -419,7 +421,7 @@ void MemoryStream::remember(const SubjectFilter& filter, const LastMatch& match)
 }
 
 std::optional<CountChanges> MemoryStream::advance_count(Counted& count, uint64_t from) const {
-  if (count.through == 0 || std::max(from, count.from) > count.through + 1) return {};
+  if (std::max(from, count.from) > count.through + 1) return {};
   CountChanges changes;
   const uint64_t reached = std::min<uint64_t>(removals, count.removals + kCountStep);
   const auto subtract = [&](uint64_t seq, std::string_view subject) {
@@ -450,15 +452,22 @@ std::optional<CountChanges> MemoryStream::advance_count(Counted& count, uint64_t
   return changes;
 }
 
-uint64_t MemoryStream::recount_threshold(const SubjectFilter& filter, const Counted& count,
-                                         uint64_t from) const {
-  uint64_t steps = count.messages;
-  // A recount of the whole stream only adds up the totals of its subjects.
-  if (messages.empty() || from <= messages.begin()->first)
-    steps = !filter.literal.empty() || is_all_taken_by(filter)
-                ? 1
-                : std::min<uint64_t>(steps, subjects.size());
-  return std::max<uint64_t>(steps, kCountStep);
+std::optional<uint64_t> MemoryStream::count_if_few(const SubjectFilter& filter,
+                                                   uint64_t from) const {
+  SubjectFilter listed = filter;
+  if (!filter.literal.empty()) listed.subjects = {&filter.literal, 1};
+  Listing listing{from, last_seq, SIZE_MAX};
+  if (!list_by_subjects(listed, filter.patterns, listing)) return {};
+  return listing.found.size();
+}
+
+uint64_t MemoryStream::recount_cost(const SubjectFilter& filter, uint64_t from) const {
+  if (from > messages.begin()->first)
+    return std::min<uint64_t>(messages.size(), last_seq - from + 1);
+  // A count of the whole stream only adds up the totals of its subjects.
+  const bool has_few =
+      is_all_taken_by(filter) || !visit_some(filter, {}, [](std::string_view, const Subject&) {});
+  return has_few ? 0 : subjects.size();
 }
 
 uint64_t MemoryStream::find_id(MessageId id, int64_t since_ns) const {

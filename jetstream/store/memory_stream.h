@@ -132,14 +132,16 @@ class MemoryStream {
   std::map<std::string, LastMatch, std::less<>> last_matches;
   void remember(const SubjectFilter& filter, const LastMatch& match);
 
+  static constexpr size_t kShortBacklog = 128;  // messages whose recount costs less than an update
+  static constexpr size_t kCountStep = 4096;
   // Moves the bounds of `count` towards `from` and the stream's present state, by at most
   // kCountStep removals and as many messages. Returns the changes that the caller must apply to
   // `count.messages`, or nullopt if the caller has to recount.
-  static constexpr size_t kCountStep = 4096;
   std::optional<CountChanges> advance_count(Counted& count, uint64_t from) const;
-  // Returns the number of changes above which a recount is cheaper than advance_count().
-  uint64_t recount_threshold(const SubjectFilter& filter, const Counted& count,
-                             uint64_t from) const;
+  // Counts through the subjects. Returns nullopt if that takes more than some thousand steps.
+  std::optional<uint64_t> count_if_few(const SubjectFilter& filter, uint64_t from) const;
+  // Estimates the steps of MemorySnapshot::count(). Requires a message, and `from` <= `last_seq`.
+  uint64_t recount_cost(const SubjectFilter& filter, uint64_t from) const;
 
   uint64_t find_id(MessageId id, int64_t since_ns) const;
   // Forgets the ids of removed messages whose duplicate window is over. Returns when to call it again; 0: it has no ids.

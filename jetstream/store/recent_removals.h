@@ -54,12 +54,12 @@ class RecentRemovals {
     is_kept_ = true;
     not_asked_for_ = 0;
   }
+  void stop() {
+    if (is_kept_) *this = {};
+  }
   void add(uint64_t number, uint64_t seq, std::string_view subject) {
     if (!is_kept_) return;
-    if (++not_asked_for_ > capacity_) {
-      *this = {};
-      return;
-    }
+    if (++not_asked_for_ > capacity_) return stop();
     all_.push_back({number, seq, std::string(subject)});
     bytes_ += subject.size();
     while (all_.size() > capacity_ || bytes_ > max_bytes_) {

@@ -224,7 +224,8 @@ TEST_CASE_FIXTURE(Fixture<InMemory>,
     tested = 0;
     counted = store->count_again(id, filter, from, counted, Patience::wait).value();
     CHECK(counted.messages == expected);
-    CHECK(tested == kChanges);
+    CHECK(tested >= kChanges);
+    CHECK(tested < kChanges + 100);
   };
   REQUIRE(store->remove(id, {100'001, 100'000 + kChanges}, false).ok());
   update(4, counted.messages - kMatching);
@@ -235,12 +236,33 @@ TEST_CASE_FIXTURE(Fixture<InMemory>,
 }
 
 TEST_CASE_FIXTURE(Fixture<InMemory>,
+                  "in memory, a filter with few matches does not rescan the backlog") {
+  make();
+  const auto add_some = [this](uint64_t count) {
+    for (uint64_t i = 0, last = state().last_seq; i < count; ++i)
+      add((i % 100 == 99 ? "a." : "b.") + std::to_string(++last));
+  };
+  add_some(50'000);
+  uint64_t tested = 0;
+  SubjectFilter without_hints;
+  without_hints.matches = jobs_of_a(tested).matches;
+  for (const SubjectFilter& filter : {jobs_of_a(tested), without_hints}) {
+    const Counted before = store->count(id, filter, 2).value();
+    add_some(5000);
+    tested = 0;
+    CHECK(store->count_again(id, filter, 2, before, Patience::wait).value().messages ==
+          before.messages + 50);
+    CHECK(tested < 10'000);
+  }
+}
+
+TEST_CASE_FIXTURE(Fixture<InMemory>,
                   "in memory, a count stays exact if the stream changes during its update") {
   make();
   add_jobs(*this, 40'000);
   uint64_t tested = 0, removed = 0;
   const SubjectFilter filter = jobs_of_a(tested);
-  // The store calls the filter of an update without its lock, so the filter can act as a publisher.
+  // The store tests the changes of a step without its lock, so the filter can act as a publisher.
   SubjectFilter with_writer = filter;
   with_writer.matches = [&](std::string_view subject) {
     if (tested % 10 == 0 && tested < 4000) {
