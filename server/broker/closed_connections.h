@@ -6,6 +6,7 @@
 #include <list>
 #include <mutex>
 #include <optional>
+#include <string>
 #include <vector>
 
 #include "server/broker/stats.h"
@@ -23,12 +24,25 @@ class ClosedConnections {
 
  private:
   struct Closed {
+    ConnectionSnapshot connection;  // its texts and subscriptions are in the block
     uint16_t reactor = 0;
-    ConnectionSnapshot connection;
+    size_t bytes = 0, first_text = 0, first_subscription = 0, subscriptions = 0;
+  };
+  // Connections share large allocations. Small ones would lie between the buffers of an overload,
+  // and each would keep a page of the heap resident afterwards.
+  struct Block {
+    void pack(uint16_t reactor, ConnectionSnapshot&& connection);
+    ConnectionSnapshot unpack(const Closed& closed) const;
+
+    std::vector<Closed> connections;
+    std::vector<SubscriptionSnapshot> subscriptions;
+    std::string texts;  // each follows its size
+    size_t bytes = 0;
+    size_t forgotten = 0;  // the number of leading connections that the limits have evicted
   };
   mutable std::mutex mutex_;  // guards the rest
-  std::list<Closed> all_;
-  size_t bytes_ = 0;
+  std::list<Block> blocks_;
+  size_t count_ = 0, bytes_ = 0;
 };
 
 }  // namespace pipit

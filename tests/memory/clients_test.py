@@ -47,6 +47,13 @@ def overload(scenario, limit_mb, reactors):
             check(closed > 1000, "that was no overload")
 
 
+def closed_connections_do_not_pin_the_heap():
+    """The server records each stream for /connz while the buffers of the others fill the heap."""
+    with start("memory_limit: 64MB\nreactors: 1") as server:
+        stays_below(server, 64 * MB, [partial(clients.event_streams_stall, size=3000, count=4000)])
+        check(server.json("/connz?state=closed&limit=1")["total"] > 1000)
+
+
 def memory_returns_without_a_limit():
     with start("memory_limit: -1") as server, clients.healthy_client(server.ready().port()):
         before = anonymous_bytes(server.pid)
@@ -215,6 +222,7 @@ CASES = [
 ] + [
     (case.__name__, case)
     for case in (
+        closed_connections_do_not_pin_the_heap,
         memory_returns_without_a_limit,
         a_publisher_outlasts_stalled_readers,
         idle_connections_leave_room_for_cookies,
