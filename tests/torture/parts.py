@@ -41,6 +41,13 @@ def script(path: str | Path, *arguments: object, broker: str = "pipit", needs: t
     return Run([sys.executable, str(TESTS / path), broker, *map(str, arguments)], (broker, *needs), env=env)
 
 
+def memory_parts() -> dict[str, list[Run]]:
+    runs = {path.stem: script(path, "--full") for path in sorted(TESTS.glob("memory/*_test.py"))}
+    # The two longest programs get a part each.
+    store, all_at_once = runs.pop("store_test"), runs.pop("all_at_once_test")
+    return {"memory-1": list(runs.values()), "memory-2": [all_at_once], "memory-3": [store]}
+
+
 def parts(seed: int) -> dict[str, list[Run]]:
     seeds = [seed + run * SEEDS_PER_RUN for run in range(20)]
     gate = "tests/support/sync_gate.so"
@@ -60,7 +67,7 @@ def parts(seed: int) -> dict[str, list[Run]]:
            for part in range(2)},
         **{f"retention-{part + 1}": [script("jetstream/api/retention_model_test.py", "--seed", seeds[part],
                                             "--seeds", scaled(334))] for part in range(3)},
-        "memory": [script(path, "--full") for path in sorted(TESTS.glob("memory/*_test.py"))],
+        **memory_parts(),
         "takeover": [script("jetstream/api/large_takeover_test.py", PATIENCE_S="900")],
         "mqtt": [script("mosquitto/generated_test.py", scaled(200)),
                  script("mqtt/crowd_test.py", "--full"),
