@@ -69,6 +69,7 @@ ReactorSnapshot Reactor::snapshot_of_counters(const SnapshotRequest& request) co
 
 bool Reactor::add_connections(ReactorSnapshot& s, const SnapshotRequest& request,
                               SnapshotPlace& at) const {
+  if (request.only_counters) return true;
   for (const size_t until = at.work + kSnapshotWorkPerTurn; at.slot < slots_.size(); ++at.slot) {
     if (at.work >= until) return false;
     at.work += kWorkOfSlot;

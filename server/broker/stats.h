@@ -132,6 +132,8 @@ struct SnapshotRequest {
   bool links = false;
   bool sums = false;  // over the open connections
   uint64_t cid = 0;   // if not 0, `open` copies only the client that monitoring shows with this id
+  // Visits no connection, so `connections` and `leaf_links` stay 0.
+  bool only_counters = false;
 };
 
 // How far a reactor has come with a snapshot that takes several turns.

@@ -92,6 +92,7 @@ SnapshotRequest snapshots_for(MonitorPage page, const MonitorQuery& query) {
     request.subscriptions = query.subs || query.subs_detail || query.filters_subjects();
   } else if (page == MonitorPage::subsz) {
     request.open = request.subscriptions = query.subs;
+    request.only_counters = !query.subs;
   } else if (page == MonitorPage::leafz) {
     request.links = true;
     request.subscriptions = query.subs;
