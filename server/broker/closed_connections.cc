@@ -20,7 +20,10 @@ void for_each_text(ConnectionSnapshot& c, const Visit& visit) {
 }  // namespace
 
 void ClosedConnections::Block::pack(uint16_t reactor, ConnectionSnapshot&& connection) {
-  const size_t size = connection.bytes(), count = connection.subscriptions_list.size();
+  const size_t count = connection.subscriptions_list.size();
+  size_t size = sizeof(Closed) + (count * sizeof(SubscriptionSnapshot));
+  for_each_text(connection,
+                [&size](const std::string& text) { size += sizeof(uint32_t) + text.size(); });
   connections.push_back(
       {std::move(connection), reactor, size, texts.size(), subscriptions.size(), count});
   ConnectionSnapshot& packed = connections.back().connection;
@@ -51,6 +54,8 @@ ConnectionSnapshot ClosedConnections::Block::unpack(const Closed& closed) const 
 
 void ClosedConnections::add(uint16_t reactor, ConnectionSnapshot&& connection, size_t max_count,
                             size_t max_bytes) {
+  // The subscriptions of one connection must not evict all other connections.
+  if (connection.bytes() > max_bytes / 2) connection.subscriptions_list.clear();
   const std::lock_guard lock(mutex_);
   if (blocks_.empty() || blocks_.back().bytes >= kClosedBlockBytes) blocks_.emplace_back();
   blocks_.back().pack(reactor, std::move(connection));

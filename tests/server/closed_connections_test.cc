@@ -49,16 +49,30 @@ TEST_CASE("closed connections: the latest ones keep their texts and subscription
 
 TEST_CASE("closed connections: the byte limit evicts the oldest, and the list can become empty") {
   ClosedConnections closed;
-  const size_t limit = connection(98).bytes() + connection(99).bytes();
+  // The list adds its own fields to each connection, so only two of these fit.
+  const size_t limit = connection(97).bytes() + connection(98).bytes() + connection(99).bytes();
   for (size_t cid = 1; cid <= 99; ++cid) closed.add(0, connection(cid), 200, limit);
   CHECK(!closed.find(97));
   CHECK(closed.find(98));
-  closed.add(0, connection(100), 200, limit);  // exceeds the limit by itself
+  closed.add(0, connection(100), 200, 1);
   closed.add(0, connection(101), 200, limit);
   std::vector<ConnectionSnapshot> all;
   closed.copy(0, all);
   REQUIRE(all.size() == 1);
   CHECK(text_of(all[0]) == text_of(connection(101)));
+}
+
+TEST_CASE("closed connections: one that exceeds the byte limit loses only its subscriptions") {
+  ClosedConnections closed;
+  const size_t limit = connection(100).bytes() - 1;
+  closed.add(0, connection(98), 200, limit);
+  closed.add(0, connection(100), 200, limit);
+  std::vector<ConnectionSnapshot> all;
+  closed.copy(0, all);
+  REQUIRE(all.size() == 2);
+  CHECK(text_of(all[0]) == text_of(connection(98)));
+  CHECK(all[1].user == connection(100).user);
+  CHECK(all[1].subscriptions_list.empty());
 }
 
 }  // namespace

@@ -65,6 +65,15 @@ TEST_CASE("a snapshot copies many subscriptions in steps, and does not mix two c
                             [&](const auto& sub) { return sub.subject == expected + sub.sid; }));
 }
 
+TEST_CASE("a snapshot of the counters visits no connection") {
+  SmallBroker small(1);
+  const auto client = small.client(0);
+  ReactorSnapshot seen;
+  SnapshotPlace place;
+  CHECK(small[0].add_connections(seen, {.only_counters = true}, place));
+  CHECK(place.work == 0);
+}
+
 TEST_CASE("the longest turn includes the reads before it, and no sleep") {
   SmallBroker small(1);
   small.settle();
