@@ -35,7 +35,21 @@ MessageFeed::Step MessageFeed::step(const StreamSetup& stream, const ConsumerFil
     pending_ = 0;
     return Step::at_end;
   }
-  return read_near(stream, filter, most, recent, committed);
+  const Step step = read_near(stream, filter, most, recent, committed);
+  // With other retention, most removals are of consumed messages, and do not change the count.
+  if (step != Step::ready || stream.config.retention != Retention::limits) return step;
+  return defer_possible_last(state.value().removals - removals_);
+}
+
+// Clients wait for a pending count of 0 to end a listing, and the count may still include `removed`
+// messages. If those can account for everything after the read-ahead, its last message may be the
+// final one. The next read or search then finds that message again, together with what follows it.
+MessageFeed::Step MessageFeed::defer_possible_last(uint64_t removed) {
+  if (pending_ <= ahead_.size() || pending_ - ahead_.size() > removed) return Step::ready;
+  next_ = ahead_.back()->seq;
+  ahead_bytes_ -= static_cast<uint32_t>(ahead_.back()->payload.size());
+  ahead_.pop_back();
+  return ahead_.empty() ? Step::search : Step::ready;
 }
 
 bool MessageFeed::offer(const MessageRef& message) {

@@ -119,6 +119,7 @@ class MessageFeed {
   bool has_unread_lasts() const { return lasts_ && lasts_->at < lasts_->seqs.size(); }
   Step read_near(const StreamSetup& stream, const ConsumerFilter& filter, size_t most,
                  RecentMessages& recent, uint64_t committed);
+  Step defer_possible_last(uint64_t removed);
   Step read_lasts(const StreamSetup& stream, size_t most, RecentMessages& recent);
   size_t close_by(size_t at) const;
   void last_is_gone(uint64_t& seq);

@@ -198,15 +198,17 @@ FoundMessages find_messages(const StreamSetup& stream, const MessageSearch& sear
     found.counted = counted.value();
   }
   std::vector<uint64_t> sequences = search.listed;
-  uint64_t searched_through = state.value().last_seq;
+  const uint64_t searched_through = found.counted ? found.counted->through : state.value().last_seq;
+  bool has_more = false;
   if (sequences.empty()) {
-    auto listed = stream.store->list(stream.id, wanted, search.from, search.most);
+    // The extra sequence shows whether the last requested message is the final one.
+    auto listed = stream.store->list(stream.id, wanted, search.from, search.most + 1);
     if (!listed) return found.failed = true, found;
     sequences = std::move(listed).value();
-    if (search.confirms_end && found.counted) {
-      searched_through = found.counted->through;
+    if (search.confirms_end && found.counted)
       sequences.erase(std::ranges::upper_bound(sequences, searched_through), sequences.end());
-    }
+    has_more = sequences.size() > search.most;
+    if (has_more) sequences.pop_back();
   }
   const size_t looked = read_messages(stream, sequences, found);
   const auto after = stream.store->committed(stream.id);
@@ -217,7 +219,7 @@ FoundMessages find_messages(const StreamSetup& stream, const MessageSearch& sear
     found.next = looked;
     return found;
   }
-  found.at_end = all && sequences.size() < search.most;
+  found.at_end = all && !has_more;
   found.next = looked == 0 ? search.from : sequences[looked - 1] + 1;
   if (found.at_end) found.next = std::max(found.next, searched_through + 1);
   return found;

@@ -72,9 +72,14 @@ class RecentMessages {
         kept.listed = std::move(listed).value();
       }
     }
-    return kept.lists(seq) ? !std::ranges::binary_search(kept.listed, seq)
-                           : read(stream, seq).is_gone();
+    if (kept.lists(seq)) return !std::ranges::binary_search(kept.listed, seq);
+    const auto message = read(stream, seq);
+    has_unverified_ = has_unverified_ || message.has_failed();
+    return message.is_gone();
   }
+  // True if is_gone() could not check a message since the last call, so a consumer may have
+  // delivered a deleted one.
+  bool take_unverified() { return std::exchange(has_unverified_, false); }
   void forget() {
     kept_.reset();
     run_ = 0;
@@ -111,6 +116,7 @@ class RecentMessages {
   std::unique_ptr<Kept> kept_;
   uint64_t next_ = 0;  // the sequence after the last read
   size_t run_ = 0;     // the number of sequential reads before it, in this turn
+  bool has_unverified_ = false;
 };
 
 }  // namespace pipit::js

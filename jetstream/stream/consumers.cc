@@ -680,6 +680,7 @@ bool Consumers::run() {
   }
   for (const std::string& name : unused) (void)remove(name);
   for (Consumer* const each : more) wake(*each);
+  if (recent_.take_unverified()) messages_went();
   if (gaps_.next_at && gaps_.next_at <= now) look_for_gaps();
   const bool cleans = clean_up();
   recent_.forget();

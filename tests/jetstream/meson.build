@@ -21,6 +21,10 @@ reader_sim = executable('reader_sim', meson.project_source_root() / 'tests/sim/r
   include_directories: build_root, dependencies: [jetstream, sim_disk], override_options: light)
 test('reader_sim', reader_sim, args: ['1', sanitized ? '24' : '100'], suite: ['fast', 'sim'], timeout: 300)
 test('reader_sim notices mixed states', reader_sim, args: ['1', '24', 'mixed'], suite: ['fast', 'sim'])
+# Rare races: a pending count that includes replaced values, and a deleted value whose index is not in memory.
+foreach seed : ['1520', '1673', '2100', '3214']
+  test('reader_sim, seed ' + seed, reader_sim, args: [seed, '1'], suite: ['fast', 'sim'])
+endforeach
 test('reader_sim, longer', reader_sim, args: ['1000', '3000'], suite: ['sim', 'torture', 'deep'], timeout: 600)
 bit_flips = executable('bit_flips', meson.project_source_root() / 'tests/sim/bit_flips.cc',
   include_directories: build_root, dependencies: [store, sim_disk], override_options: brisk)
