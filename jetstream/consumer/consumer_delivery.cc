@@ -266,7 +266,8 @@ void Consumer::found(FoundMessages found, uint64_t search) {
     // A count may examine many subjects, so recounts get a small share of the time.
     constexpr int64_t kRestTimes = 20;
     const Instant now = world_.now();
-    if (found.counted) recount_at_ = now + kRestTimes * (now - transient.searched_at);
+    const bool is_recount = found.counted && found.counted->from <= feed_.next_seq();
+    if (is_recount) recount_at_ = now + kRestTimes * (now - transient.searched_at);
     feed_.found(std::move(found));
   }
   end_search(has_failed);

@@ -73,9 +73,10 @@ class RecentMessages {
       }
     }
     if (kept.lists(seq)) return !std::ranges::binary_search(kept.listed, seq);
-    const auto message = read(stream, seq);
-    has_unverified_ = has_unverified_ || message.has_failed();
-    return message.is_gone();
+    if (const auto message = read(stream, seq); !message.has_failed()) return message.is_gone();
+    const auto indexed = stream.store->find_removed(stream.id, std::array{seq});
+    has_unverified_ = has_unverified_ || !indexed || !indexed.value().unknown.empty();
+    return indexed && !indexed.value().removed.empty();
   }
   // True if is_gone() could not check a message since the last call, so a consumer may have
   // delivered a deleted one.
