@@ -285,6 +285,8 @@ class Differential:
                 if origins:
                     self._follow()  # mirrors and sources begin again
             genuine, pipit = self._ask(operation)
+            if self.old and b"STREAM.UPDATE." in operation.subject and succeeded(genuine) and not self.same(genuine, pipit):
+                genuine = self._enforce_subject_limit(operation)
             if origins and re.search(rb"STREAM\.(CREATE|UPDATE)\.", operation.subject):
                 # How much was copied by then follows from who was quicker; _follow() waits for the end.
                 genuine, pipit = ([re.sub('"state":.*', "", expanded(answer)) for answer in answers]
@@ -301,6 +303,14 @@ class Differential:
             self.accepted[reason.what] += 1
             self._level(operation, genuine, pipit, generator)
         return None
+
+    def _enforce_subject_limit(self, update):
+        """nats-server 2.9 applies max_msgs_per_subject to stored messages only if it lowers an earlier limit."""
+        raised = re.sub(rb'(?<="max_msgs_per_subject":)[1-9]\d*', b"1000000", update.body)
+        for operation in Operation(update.subject, update.headers, raised), update:
+            self.genuine.send(operation)
+            answers = self.genuine.answers(operation, SLOW_S)
+        return answers
 
     def _ask(self, operation):
         """The answers of nats-server and those of Pipit."""
