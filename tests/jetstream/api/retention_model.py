@@ -57,6 +57,7 @@ class Follower:
     has_copied: bool = False  # in this life of the origin
     owed: set[str] = field(default_factory=set)  # bodies
     allowed: set[str] = field(default_factory=set)
+    copies: set[str] = field(default_factory=set)  # bodies that it has copied, in any life of the origin
 
     def takes(self, message: Message) -> bool:
         return self.config.get("filter_subject") in (None, message.subject)
@@ -150,6 +151,7 @@ class Model:
         follower.owed.discard(body)
         follower.allowed.discard(body)
         follower.has_copied = True
+        follower.copies.add(body)
         follower.next = max(follower.next, seq + 1)
         follower.may_from = seq + 1
         self.had.add(body)

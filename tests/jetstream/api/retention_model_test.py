@@ -143,7 +143,9 @@ class Episode:
         retention = self.model.origin.retention
         self.api("STREAM.CREATE.O", {"name": "O", "retention": retention, "storage": self.storage["O"], **more})
         self.begin_life(Origin(retention))
-        self.model.had -= {each.body for each in self.feed}
+        # FEED's messages return with the same sequences and timestamps, so a copy that M still holds remains proof.
+        mirror = self.model.followers.get(("M", ""))
+        self.model.had -= {each.body for each in self.feed} - (mirror.copies if mirror else set())
         for message in self.feed:
             self.model.publish(copy.copy(message))
         self.wait_for_feed()
