@@ -50,8 +50,6 @@ void tune_allocator([[maybe_unused]] uint64_t memory_limit) {
   mallopt(M_TRIM_THRESHOLD, kept);
   // The buffers of a client that is closed for the limit have to leave the process at once.
   mallopt(M_MMAP_THRESHOLD, memory_limit == 0 ? kept : kept / 4);
-  // Otherwise each thread's heap keeps 128 KB after it shrinks, and that padding counts towards the limit.
-  if (memory_limit != 0) mallopt(M_TOP_PAD, 0);
 #endif
 #ifdef PR_SET_THP_DISABLE
   // With transparent huge pages, each heap and stack would take 2 MB at once.
