@@ -324,7 +324,8 @@ Result<FileStore::Verdict> FileStore::judge(Stream& stream, const NewMessage& me
     // The usual case of a full stream, without a record of its own.
     auto oldest = state_.first(stream, patience);
     if (!oldest) return oldest.take_error();
-    if (oldest.value()) evicts = oldest.value()->seq;
+    // An index that lacks damaged messages may hide the oldest one. over_limits() then decides.
+    if (oldest.value() && !files_.incomplete()) evicts = oldest.value()->seq;
   }
   return Verdict{evicts, again};
 }

@@ -54,6 +54,9 @@ Result<uint64_t> FileStore::over_limits(Stream& stream, size_t most, Patience pa
     if (most == 0) break;
     auto index = state_.index(*part, stream.id, patience);
     if (!index) return index.take_error();
+    // The totals still include damaged messages that this index lacks, so intact messages would be deleted
+    // in their place. find_missing() corrects the totals, and the next append then deletes any excess.
+    if (index.value()->size() < part->count) break;
     for (uint32_t number = 0; is_over(limits, messages, bytes) && most > 0; ++number, --most) {
       IndexEntry entry;
       auto next = part->next_live(*index.value(), number, entry);

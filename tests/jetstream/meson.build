@@ -8,6 +8,8 @@ store_sim = executable('store_sim', meson.project_source_root() / 'tests/sim/sto
   meson.project_source_root() / 'tests/sim/recovery_check.cc',
   include_directories: build_root, dependencies: [store, sim_disk], override_options: brisk)
 test('store_sim', store_sim, args: ['1', sanitized ? '1000' : '3000'], suite: ['fast', 'sim'], timeout: 300)
+# Recovery applies max_bytes while a damaged block still counts.
+test('store_sim, seed 2892414', store_sim, args: ['2892414', '1'], suite: ['fast', 'sim'])
 test('store_sim, longer', store_sim, args: ['1000', '10000'], suite: ['sim', 'torture', 'deep'], timeout: 300)
 # A disk that forgets what it said it had synced, and one that syncs after it said so.
 test('store_sim notices no sync', store_sim, args: ['1', '10000', 'no_sync'], suite: ['fast', 'sim'])

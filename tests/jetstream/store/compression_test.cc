@@ -414,6 +414,30 @@ TEST_CASE_FIXTURE(Compressed, "a damaged sector loses at most 384 messages, and 
   CHECK(messages() == sent.size() - missing);
 }
 
+TEST_CASE_FIXTURE(Compressed, "limits delete no intact message in place of a damaged one") {
+  fill(200);
+  StreamSettings limits = store->settings(id).value();
+  SUBCASE("max_msgs") { limits.max_msgs = 200; }
+  SUBCASE("max_bytes") { limits.max_bytes = static_cast<int64_t>(store->state(id).value().bytes); }
+  REQUIRE(store->update_stream(id, limits).ok());
+  restart();
+  store.reset();
+  std::string& bytes = vfs.bytes(segment_name());
+  bytes.at(bytes.find(secret_of(1))) ^= 1;
+  REQUIRE(vfs.remove(index_name()).ok());
+  open();
+
+  for (int i = 0; i < 10; ++i) publish(event());
+  tidy_all();
+  const auto lost = store->lost(id).value();
+  REQUIRE(lost.size() == 1);
+  CHECK(lost[0].first == 1);
+  CHECK(unreadable(*store) == lost[0].last);
+
+  for (int i = 0; i < 100; ++i) publish(event());
+  CHECK(messages() == 200);
+}
+
 TEST_CASE_FIXTURE(Compressed, "a repair restores the messages of a segment with blocks") {
   fill();
   const std::string name = segment_name();
