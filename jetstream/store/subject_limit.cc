@@ -159,6 +159,7 @@ Result<void> SubjectLimit::list_oldest() {
     if (part.live == 0 || stream_.lacks(part, hash_)) continue;
     auto index = state_.index(part, stream_.id, patience_);
     if (!index) return index.take_error();
+    if (index.value()->size() < part.count) break;  // damage may hide the oldest message
     auto listed = list(part, *index.value(), subject_, *tail_, state_.tails.max_listed());
     if (!listed) return listed.take_error();
     keep(std::move(listed).value());

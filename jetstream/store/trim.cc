@@ -2,6 +2,7 @@
 // lowered, or after damage, that may be much. So a stream is `untrimmed` until all of it went, and
 // whoever lowers limits deletes it in pieces, between which others have their turn.
 #include <algorithm>
+#include <utility>
 
 #include "jetstream/store/file_store.h"
 #include "jetstream/store/refusals.h"
@@ -150,13 +151,14 @@ Result<void> FileStore::trim_subjects(StreamId id, Ticket& through) {
 
 // Without the lock: then what the whole has too much, unless limits refuse what is new.
 Result<void> FileStore::trim_oldest(StreamId id, Ticket& through) {
+  bool has_recounted = false;  // since the last deletion
   for (size_t most = 0;; most = kRemovedAtOnce) {
     if (most > 0) {  // what the index says of them is in the cache then
       std::vector<IndexEntry> first;
       if (auto looked = search(id, {}, {0, ~uint64_t{0}}, most, first); !looked)
         return looked.take_error();
     }
-    const std::lock_guard lock(mutex_);
+    std::unique_lock lock(mutex_);
     auto found = stream_of(id);
     if (!found) return found.take_error();
     Stream& stream = *found.value();
@@ -166,12 +168,19 @@ Result<void> FileStore::trim_oldest(StreamId id, Ticket& through) {
     }
     auto last = over_limits(stream, most);
     if (!last) return last.take_error();
+    if (last.value() == 0 && most > 0 && !std::exchange(has_recounted, true)) {
+      lock.unlock();  // over_limits() may have stopped at a damaged segment
+      while (find_missing()) {
+      }
+      continue;
+    }
     if (last.value() == 0 &&
         (most > 0 || !is_over(stream.settings, stream.messages, stream.bytes))) {
       is_trimmed(stream);
       return {};
     }
     if (last.value() == 0) continue;
+    has_recounted = false;
     auto removed = put_removals(stream, {{0, last.value()}}, false);
     if (!removed) return removed.take_error();
     through = removed.value().through;

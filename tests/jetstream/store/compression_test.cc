@@ -64,6 +64,14 @@ struct Compressed : StoreFixture {
     vfs.power_cut();
     open();
   }
+  void lose_first_block_and_index() {
+    restart();
+    store.reset();
+    std::string& bytes = vfs.bytes(segment_name());
+    bytes.at(bytes.find(secret_of(1))) ^= 1;
+    REQUIRE(vfs.remove(index_name()).ok());
+    open();
+  }
 
   uint32_t checkpoint_version() { return get<uint32_t>(&vfs.bytes("checkpoint.a")[4]); }
   std::string segment_name() {
@@ -420,12 +428,7 @@ TEST_CASE_FIXTURE(Compressed, "limits delete no intact message in place of a dam
   SUBCASE("max_msgs") { limits.max_msgs = 200; }
   SUBCASE("max_bytes") { limits.max_bytes = static_cast<int64_t>(store->state(id).value().bytes); }
   REQUIRE(store->update_stream(id, limits).ok());
-  restart();
-  store.reset();
-  std::string& bytes = vfs.bytes(segment_name());
-  bytes.at(bytes.find(secret_of(1))) ^= 1;
-  REQUIRE(vfs.remove(index_name()).ok());
-  open();
+  lose_first_block_and_index();
 
   for (int i = 0; i < 10; ++i) publish(event());
   tidy_all();
@@ -436,6 +439,15 @@ TEST_CASE_FIXTURE(Compressed, "limits delete no intact message in place of a dam
 
   for (int i = 0; i < 100; ++i) publish(event());
   CHECK(messages() == 200);
+}
+
+TEST_CASE_FIXTURE(Compressed, "a lower limit applies at once to a damaged segment") {
+  fill(200);
+  lose_first_block_and_index();
+  REQUIRE(store->update_stream(id, {.max_msgs = 10}).ok());
+  settle();
+  CHECK(messages() == 10);
+  CHECK(unreadable(*store) == 190);
 }
 
 TEST_CASE_FIXTURE(Compressed, "a repair restores the messages of a segment with blocks") {
