@@ -75,7 +75,8 @@ std::vector<std::shared_ptr<Segment>> choose_for_space(const SpaceSearch& search
       const uint64_t net_gain = gain - std::min(gain, kFileOverhead);  // the copy has files, too
       // On a disk of a few megabytes, many small gains add up to a tenth of its capacity.
       const bool packs = is_first_copy && !search.is_full && size >= kWorthReleasingBytes;
-      const uint64_t score = search.is_full ? net_gain : net_gain * 1024 / size;
+      const uint64_t score =
+          search.is_full ? net_gain : net_gain * 1024 / std::max<uint64_t>(size, 1);
       if (score <= best_score || gain < least ||
           gain <= (packs ? 2 * kFileOverhead : kLeastCopyGain))
         continue;
