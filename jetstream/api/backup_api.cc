@@ -34,14 +34,16 @@ std::vector<ArchivedConsumer> BackupApi::consumers_of(const SetupRef& stream) {
     const auto to = all.begin() + static_cast<ptrdiff_t>(std::min(at + kStatesAtOnce, all.size()));
     using States = std::vector<std::pair<ConsumerRef, std::string>>;
     const auto states = std::make_shared<States>();
-    homes_.run(homes_.of(stream->name()),
-               [states, stream, some = std::vector<ConsumerRef>(from, to)](Shard& shard) {
-                 Stream* const there = shard.find(stream->name());
-                 if (there == nullptr) return;
-                 for (const ConsumerRef& each : some)
-                   if (auto state = there->consumers().state_of(each->name()))
-                     states->emplace_back(each, std::move(*state));
-               });
+    const bool ran =
+        homes_.run(homes_.of(stream->name()),
+                   [states, stream, some = std::vector<ConsumerRef>(from, to)](Shard& shard) {
+                     Stream* const there = shard.find(stream->name());
+                     if (there == nullptr) return;
+                     for (const ConsumerRef& each : some)
+                       if (auto state = there->consumers().state_of(each->name()))
+                         states->emplace_back(each, std::move(*state));
+                   });
+    if (!ran) break;  // the server is stopping, and the reactor may still write to `states`
     for (const auto& [consumer, encoded] : *states) {
       DeliveryState state(consumer->rules().ack_policy, 1);
       if (!consumer->rules().direct && state.decode(encoded))

@@ -108,9 +108,10 @@ std::optional<ApiError> Catalogue::finish_restore(const Restored& restored, Setu
   if (auto safe = commits_.wait(receipt.ticket, setup->ack_when, receipt.through); !safe)
     return failed(safe.error());
   const auto opened = std::make_shared<bool>(false);
-  homes_.run(homes_.of(setup->name()), [opened, setup, consumers](Shard& shard) {
+  const bool ran = homes_.run(homes_.of(setup->name()), [opened, setup, consumers](Shard& shard) {
     *opened = shard.open(setup, consumers.get());
   });
+  if (!ran) return failed({Errc::closed, 0, "restore", "the server is shutting down"});
   if (!*opened)
     return failed({Errc::closed, 0, "restore", "cannot subscribe to the stream's subjects"});
   set_aside_.erase(setup->name());

@@ -294,11 +294,11 @@ void ConsumerApi::begin(const SetupRef& stream, const ConsumerRef& consumer) {
 // True if the push consumer's deliver subject has a subscriber.
 bool ConsumerApi::is_heard(const SetupRef& stream, const ConsumerRef& consumer) {
   const auto heard = std::make_shared<bool>(false);
-  homes_.run(homes_.of(stream->name()), [heard, stream, consumer](Shard& shard) {
+  const bool ran = homes_.run(homes_.of(stream->name()), [heard, stream, consumer](Shard& shard) {
     if (Stream* const there = shard.find_same(*stream))
       *heard = there->consumers().is_bound(consumer->rules());
   });
-  return *heard;
+  return ran && *heard;
 }
 
 std::optional<ApiError> ConsumerApi::update(ConsumerChange& change, ConsumerConfig config) {
@@ -447,11 +447,11 @@ std::optional<ApiError> ConsumerApi::unpin(const SetupRef& stream, const Consume
 
 bool ConsumerApi::look(const SetupRef& stream, const ConsumerRef& consumer, ConsumerState& out) {
   const auto report = std::make_shared<std::optional<ConsumerReport>>();
-  homes_.run(homes_.of(stream->name()), [report, stream, consumer](Shard& shard) {
+  const bool ran = homes_.run(homes_.of(stream->name()), [report, stream, consumer](Shard& shard) {
     if (Stream* const there = shard.find_same(*stream))
       *report = there->consumers().report(consumer->name());
   });
-  if (!*report) return false;
+  if (!ran || !*report) return false;
   out.consumer = consumer;
   out.report = **report;
   const auto pending = count_pending(*stream, out.report);

@@ -1,5 +1,6 @@
 #include "jetstream/follow/remote_wire.h"
 
+#include <atomic>
 #include <charconv>
 #include <utility>
 
@@ -10,6 +11,9 @@
 
 namespace pipit::js {
 namespace {
+
+// Atomic, because on_reactor() returns early during shutdown, while its task may still run.
+using Heard = std::atomic<bool>;
 
 size_t size_of(const RemoteWire::Arrival& arrival) {
   const store::StoredMessage& message = arrival.message;
@@ -49,7 +53,7 @@ void RemoteWire::end(Host& host, Host::Subscription& subscription) {
 
 bool RemoteWire::ask(const std::string& subject, const std::string& reply,
                      const std::string& headers, const std::string& body) {
-  const auto heard = std::make_shared<bool>(false);
+  const auto heard = std::make_shared<Heard>(false);
   on_reactor([=](RemoteWire& self, Host& host) {
     end(host, self.answers_to_);
     {
@@ -65,7 +69,7 @@ bool RemoteWire::ask(const std::string& subject, const std::string& reply,
 }
 
 bool RemoteWire::is_heard(const std::string& subject) {
-  const auto heard = std::make_shared<bool>(false);
+  const auto heard = std::make_shared<Heard>(false);
   on_reactor([=](RemoteWire&, Host& host) { *heard = host.has_interest(subject); });
   return *heard;
 }

@@ -74,12 +74,13 @@ Result<void> ChunkSender::wait_for_room() {
 
 bool ChunkSender::is_heard(Listener wanted) {
   const auto heard = std::make_shared<bool>(false);
-  transfers_.homes().run(Transfers::kHome, [heard, wanted, to = to_](Shard& shard) {
-    if (Host* const host = shard.host())
-      *heard =
-          wanted == Listener::literal ? host->has_literal_interest(to, {}) : host->has_interest(to);
-  });
-  return *heard;
+  const bool ran =
+      transfers_.homes().run(Transfers::kHome, [heard, wanted, to = to_](Shard& shard) {
+        if (Host* const host = shard.host())
+          *heard = wanted == Listener::literal ? host->has_literal_interest(to, {})
+                                               : host->has_interest(to);
+      });
+  return ran && *heard;
 }
 
 void ChunkSender::publish(std::string reply, std::string headers, std::string payload) {
