@@ -80,6 +80,7 @@ if not only_threads
     'pull_queue_test.cc',
     'publish_headers_test.cc',
     'range_search_test.cc',
+    'remote_wire_test.cc',
     'republish_test.cc',
     'schedule_check_test.cc',
     'schedule_test.cc',

@@ -1,0 +1,40 @@
+#include "jetstream/follow/remote_wire.h"
+
+#include <doctest/doctest.h>
+
+#include <atomic>
+#include <functional>
+#include <memory>
+#include <thread>
+#include <utility>
+
+#include "tests/jetstream/followers_server.h"
+
+namespace pipit::js::follow_test {
+
+// Only ThreadSanitizer detects the race.
+TEST_CASE("a follower does not race with a reactor task that outlives the shutdown") {
+  sim::SimVfs disk(1);
+  sim::SimClock clock;
+  Server server(disk, clock);
+  std::atomic<bool> has_returned{false};  // relaxed, so that it does not synchronise the threads
+  std::thread reactor;
+  Homes homes;
+  homes.add(server.shard, [&](std::function<void()> task) {
+    reactor = std::thread([&has_returned, task = std::move(task)] {
+      while (!has_returned.load(std::memory_order_relaxed)) std::this_thread::yield();
+      task();
+    });
+    return true;
+  });
+  homes.running();
+  homes.stop();
+  const std::function<void()> wake = [] {};
+  const auto wire = std::make_shared<RemoteWire>(homes, 0, wake, RemoteWire::kMostBytes);
+  SUBCASE("is_heard") { CHECK_FALSE(wire->is_heard("origin")); }
+  SUBCASE("ask") { CHECK_FALSE(wire->ask("origin", "reply", "", "")); }
+  has_returned.store(true, std::memory_order_relaxed);
+  reactor.join();
+}
+
+}  // namespace pipit::js::follow_test
