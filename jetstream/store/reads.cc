@@ -429,7 +429,12 @@ Result<uint64_t> FileStore::look_up_id(StreamId id, std::string_view message_id,
                                        Patience patience) {
   if (message_id.empty()) return uint64_t{0};
   const MessageId wanted = hash_id(message_id);
-  std::vector<std::pair<std::shared_ptr<Segment>, uint32_t>> sealed;  // where and of how many
+  struct Sealed {
+    std::shared_ptr<Part> part;  // only compared, because its fields need the lock
+    std::shared_ptr<Segment> segment;
+    uint32_t count;
+  };
+  std::vector<Sealed> sealed;
   {
     const std::lock_guard lock(mutex_);
     auto stream = stream_of(id);
@@ -440,17 +445,20 @@ Result<uint64_t> FileStore::look_up_id(StreamId id, std::string_view message_id,
       if ((*part)->ids == 0 || (*part)->newest_ns < since_ns) continue;
       if (!(*part)->live_index) {
         if ((*part)->id_filter && !(*part)->id_filter->may_have(wanted)) continue;
-        sealed.emplace_back((*part)->segment, (*part)->count);
+        sealed.push_back({*part, (*part)->segment, (*part)->count});
         continue;
       }
       auto seq = (*part)->live_index->find_id(wanted, since_ns);
       if (seq.value() != 0 && !stream.value()->is_lost(seq.value())) return seq;
     }
   }
-  for (const auto& [segment, count] : sealed) {
+  for (const auto& [part, segment, count] : sealed) {
     auto index = files_.index(segment, count, id, patience);
-    if (!index) return index.take_error();
-    auto seq = index.value()->find_id(wanted, since_ns);
+    auto seq =
+        index ? index.value()->find_id(wanted, since_ns) : Result<uint64_t>(index.take_error());
+    // The store may have copied the segment meanwhile, and deleted or reused its file.
+    if ((!seq || index.value()->size() < count) && !has_part(id, part))
+      return look_up_id(id, message_id, since_ns, patience);
     if (!seq) return seq;
     if (seq.value() == 0) continue;
     const std::lock_guard lock(mutex_);

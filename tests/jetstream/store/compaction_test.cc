@@ -4,11 +4,13 @@
 #include <functional>
 #include <map>
 #include <string>
+#include <utility>
 
 #include <doctest/doctest.h>
 
 #include "jetstream/store/check.h"
 #include "tests/jetstream/store/store_fixture.h"
+#include "tests/sim/counting_vfs.h"
 
 namespace pipit::js::store::compaction_test {
 namespace {
@@ -100,6 +102,25 @@ TEST_CASE("each kind of deletion leaves all files within the interval") {
         CHECK(it.store->find_id(it.id, "3", 0).value() == 4);
     }
   }
+}
+
+TEST_CASE_FIXTURE(Archive, "a duplicate check survives the compaction of its segment") {
+  fill(60);
+  REQUIRE(store->remove(id, {1, 1}, false).ok());
+  settle();
+  store.reset();
+  sim::CountingVfs disk(vfs);
+  const auto reopened = FileStore::open(disk, clock, listener, options).value();
+  bool has_compacted = false;
+  // The check reads the newest segment first, and the compaction replaces the oldest one.
+  disk.on_read = [&] {
+    if (!std::exchange(has_compacted, true)) CHECK(reopened->compact().ok());
+  };
+  const auto seq = reopened->find_id(id, "3", 0);
+  CHECK(has_compacted);
+  disk.on_read = nullptr;
+  REQUIRE_MESSAGE(seq.ok(), seq.error().text);
+  CHECK(seq.value() == 4);
 }
 
 TEST_CASE_FIXTURE(Archive, "the compaction reaches the old contents of reused files") {
