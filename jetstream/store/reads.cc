@@ -58,6 +58,12 @@ void keep_if_present(FairMutex& mutex, State& state, MessageCache& cache, Stream
   if (place && place.value()) cache.keep(id, message);
 }
 
+// True if the index is unreadable, or has fewer than `count` messages. Besides damage, the cause may be that the
+// store has copied the segment meanwhile, and deleted or reused its file.
+bool lacks_messages(const Result<std::shared_ptr<Index>>& index, uint32_t count) {
+  return !index || index.value()->size() < count;
+}
+
 }  // namespace
 
 // Sealed segments are searched without the lock: only whoever searches waits for the disk. The
@@ -97,10 +103,8 @@ Result<uint64_t> FileStore::search(StreamId id, const SubjectFilter& filter, Seq
       const Part copy = *part;
       lock.unlock();
       auto index = files_.index(copy.segment, copy.count, id, patience);
-      if (!index) {
-        if (has_part(id, part)) return index.take_error();
-        continue;  // its segment was written again meanwhile, and is gone
-      }
+      if (lacks_messages(index, copy.count) && !has_part(id, part)) continue;
+      if (!index) return index.take_error();
       resume = State::search(
           copy, *index.value(),
           {filter, from, range.last, most, kNone, view, kLookAlong, nullptr, &tokens_, id}, found);
@@ -233,6 +237,7 @@ Result<void> FileStore::look_through(StreamId id, uint64_t seq, Way way, const L
       const Part copy = *part;
       lock.unlock();
       auto index = files_.index(copy.segment, copy.count, id, patience);
+      if (lacks_messages(index, copy.count) && !has_part(id, part)) continue;
       more = index ? look(copy, *index.value()) : Result<bool>(index.take_error());
       // Its segment may have been written again meanwhile, and be gone.
       if (!more && !has_part(id, part)) continue;
@@ -456,8 +461,7 @@ Result<uint64_t> FileStore::look_up_id(StreamId id, std::string_view message_id,
     auto index = files_.index(segment, count, id, patience);
     auto seq =
         index ? index.value()->find_id(wanted, since_ns) : Result<uint64_t>(index.take_error());
-    // The store may have copied the segment meanwhile, and deleted or reused its file.
-    if ((!seq || index.value()->size() < count) && !has_part(id, part))
+    if ((!seq || lacks_messages(index, count)) && !has_part(id, part))
       return look_up_id(id, message_id, since_ns, patience);
     if (!seq) return seq;
     if (seq.value() == 0) continue;
