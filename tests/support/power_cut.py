@@ -12,7 +12,8 @@ import random
 import signal
 import struct
 import subprocess
-from collections.abc import Iterator
+from collections.abc import Iterator, Mapping
+from pathlib import Path
 from typing import IO
 
 from tests.support.server_process import ServerProcess, build_folder, check
@@ -24,17 +25,20 @@ class PowerCutServer(ServerProcess):
     """Its configuration has `store_dir: "@DIR@/js"`. End it by stop(), kill() or cut(); launch() starts it again.
 
     `seed` decides what survives. The threads of the server decide which call has which number, so a seed does not repeat a
-    run exactly. The store sizes its files by `free_bytes`: small ones make cuts cheap, and fill up sooner.
+    run exactly. The store sizes its files by `free_bytes`: small ones make cuts cheap, and fill up sooner. `build` is the build
+    folder with the two programs, if `binary` is not in it. A library that `env` preloads sees each call before the journal.
     """
 
-    def __init__(self, binary: str, config: str, seed: int, free_bytes: int = 16 << 20) -> None:
-        self._tools = build_folder(binary) / "tests/sim"
+    def __init__(self, binary: str, config: str, seed: int, free_bytes: int = 16 << 20, build: Path | None = None,
+                 env: Mapping[str, str] | None = None) -> None:
+        self._tools = (build or build_folder(binary)) / "tests/sim"
         self._store = "js/jetstream/pipit"
         self._dice = random.Random(seed)
         library = self._tools / "disk_journal.so"
         check(library.exists(), library, "is not built")
-        preload = {"LD_PRELOAD": str(library), "DISK_STORE": self._store, "DISK_FREE": str(free_bytes)}
-        super().__init__(binary, config=config, env={**os.environ, **preload})  # type: ignore[no-untyped-call]
+        libraries = f"{(env or {}).get('LD_PRELOAD', '')} {library}".strip()
+        preload = {"LD_PRELOAD": libraries, "DISK_STORE": self._store, "DISK_FREE": str(free_bytes)}
+        super().__init__(binary, config=config, env={**(env or os.environ), **preload})  # type: ignore[no-untyped-call]
 
     def _launch(self) -> None:
         super()._launch()  # type: ignore[no-untyped-call]

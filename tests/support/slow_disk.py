@@ -15,8 +15,8 @@ from typing import Self
 
 from tests.support.server_process import wait_until
 
-DELAY_MS, FAILS, COMPLETED, HELD = range(4)  # the fields of `struct gate`
-GATE_BYTES = 16
+DELAY_MS, FAILS, COMPLETED, HELD, WRITES_FAIL, SPARED_PERCENT, LONGEST_PAUSE_MS = range(7)  # the fields of `struct gate`
+GATE_BYTES = 28
 
 
 class SlowDisk:
@@ -42,6 +42,18 @@ class SlowDisk:
     def set_failing(self, fails: bool) -> None:
         """Makes the fsyncs of files fail with EIO, including those that are held."""
         self._gate[FAILS] = fails
+
+    def set_failing_writes(self, fails: bool) -> None:
+        """Makes each pwrite fail with ENOSPC, also within a file, as on a full copy-on-write file system."""
+        self._gate[WRITES_FAIL] = fails
+
+    def set_failure_rate(self, percent: int) -> None:
+        """Limits set_failing() and set_failing_writes() to a random share of the calls. The default is 100."""
+        self._gate[SPARED_PERCENT] = 100 - percent
+
+    def set_pauses(self, longest_ms: int) -> None:
+        """Pauses the calling thread before one in 20 writes, fsyncs and reactor turns."""
+        self._gate[LONGEST_PAUSE_MS] = longest_ms
 
     def syncs(self) -> int:
         """The number of fsyncs that have returned, of files and of folders."""
