@@ -1,0 +1,135 @@
+"""Chooses the machine and the faults of a seed, and applies them to every node and link."""
+
+import signal
+import time
+from collections.abc import Callable, Iterator
+from functools import partial
+
+from tests.swarm.disk import FAULTS, Disk, can_mount
+from tests.swarm.node import INTERRUPTIONS, Node
+from tests.swarm.world import World
+
+LINK_FAULTS = ("link_cut", "link_freeze")
+DISTURBANCES = (*FAULTS, "slow_sync", "pauses", *INTERRUPTIONS, "upgrade", *LINK_FAULTS)
+
+Event = tuple[float, Callable[[], None]]  # seconds from the start, and what happens then
+
+
+class Disturbances:
+    """Create it before the nodes boot. `report` receives each disturbance and the name of its node or link."""
+
+    def __init__(self, world: World, report: Callable[[str, str], None]) -> None:
+        self._world, self._report = world, report
+        choices = world.choices
+        self.seconds = choices.pick("seconds", [6.0])
+        self._fault = choices.pick("disk", ["none", "none", *FAULTS, *FAULTS[:2]])
+        if self._fault == "full_disk" and not can_mount():
+            self._fault = choices.made["disk"] = "write_errors"
+        self._sync_ms = choices.pick("sync_ms", [0, 20])
+        self._pause_ms = choices.pick("pause_ms", [0, 0, 5, 30])
+        self._interruptions = choices.sample("interruptions", dict.fromkeys(INTERRUPTIONS, 1) | {"stop": 2}, [0, 1, 1, 2, 3])
+        self._upgrades = bool(world.settings.old_pipit) and choices.chance("upgrade", 20)
+        for node in world.nodes.values():
+            self._equip(node)
+
+    def run(self) -> None:
+        """Returns when every node is up, and every disk and link works. Restarts do not count towards `seconds`."""
+        events = [event for node in self._world.nodes.values() for event in self._node_events(node)]
+        events += [event for name in self._world.links for event in self._link_events(name)]
+        now = 0.0
+        for due, happen in sorted(events, key=lambda event: event[0]):
+            time.sleep(due - now)
+            now = due
+            happen()
+        time.sleep(self.seconds - now)
+
+    def _equip(self, node: Node) -> None:
+        choices, settings = self._world.choices, self._world.settings
+        node.interruptions &= set(self._interruptions)
+        if not node.is_pipit:
+            node.interruptions &= {"stop"}
+            return
+        # A power cut rewrites the store, for which a full disk has no room.
+        if not node.has_store or self._fault == "full_disk" or not settings.can_cut_power:
+            node.interruptions.discard("power_cut")
+        node.configure(f"reactors: {choices.pick('reactors', [1, 4])}")
+        node.disk = Disk(settings.tools, node.store, self._fault if node.has_store else "none")
+        node.disk.set_delay(self._sync_ms)
+        node.disk.set_pauses(self._pause_ms)
+        if self._fault in ("write_errors", "sync_errors"):
+            node.disk.set_failure_rate(choices.pick("failure_percent", [100, 100, 50, 10]))
+        if self._upgrades and settings.old_pipit:
+            node.install(settings.old_pipit)
+
+    def _outages(self, name: str, start: float) -> Iterator[tuple[float, float]]:
+        random = self._world.choices.random(f"outages {name}")
+        longest_s = self._world.choices.pick("longest_outage_s", [0.3, 1.0, 3.0, 8.0])
+        while (start := start + random.uniform(0.1, min(2 * longest_s, 1.5))) < self.seconds:
+            end = min(start + random.uniform(0.1, longest_s), self.seconds)
+            yield start, end
+            start = end
+
+    def _node_events(self, node: Node) -> Iterator[Event]:
+        random = self._world.choices.random(f"events {node.name}")
+        start = 0.0
+        # Other faults follow the upgrade, because they would find the previous release's defects again.
+        if self._upgrades and node.is_pipit:
+            start = random.uniform(0.2, 0.5) * self.seconds
+            yield start, partial(self._upgrade, node, "kill" if "kill" in node.interruptions else "stop")
+        if node.interruptions:
+            for _ in range(self._world.choices.pick("interruptions_per_node", [1, 2, 4])):
+                how = random.choice(sorted(node.interruptions))
+                yield random.uniform(start, self.seconds), partial(self._interrupt, node, how)
+        if not node.disk:
+            return
+        if node.disk.fault != "none":
+            for begin, end in self._outages(node.name, start):
+                yield begin, partial(self._fail_disk, node, node.disk)
+                yield end, partial(self._heal, node.name, node.disk.heal)
+        yield self.seconds, partial(self._speed_up, node, node.disk)
+
+    def _link_events(self, name: str) -> Iterator[Event]:
+        random = self._world.choices.random(f"events {name}")
+        if faults := self._world.choices.sample("link_faults", dict.fromkeys(LINK_FAULTS, 1), [0, 1, 1, 2]):
+            for begin, end in self._outages(f"link {name}", 0):
+                yield begin, partial(self._fail_link, name, random.choice(faults))
+                yield end, partial(self._heal, name, self._world.links[name].heal)
+
+    def _upgrade(self, node: Node, how: str) -> None:
+        self._report("upgrade", node.name)
+        node.install(self._world.settings.pipit)
+        self._interrupt(node, how)
+
+    def _interrupt(self, node: Node, how: str) -> None:
+        self._report(how, node.name)
+        if how == "reload":
+            node.server.send(signal.SIGHUP)
+        else:
+            node.end(how)
+            node.start()
+            self._world.log("=== started", node.name)
+
+    def _fail_disk(self, node: Node, disk: Disk) -> None:
+        self._report(disk.fault, node.name)
+        node.lives[-1].had_disk_fault = True
+        disk.fail()
+
+    def _fail_link(self, name: str, fault: str) -> None:
+        self._report(fault, name)
+        self._world.cut_links.add(name)
+        if fault == "link_cut":
+            self._world.links[name].cut()
+        else:
+            self._world.links[name].freeze()
+
+    def _heal(self, name: str, heal: Callable[[], None]) -> None:
+        heal()
+        self._world.log("=== healed", name)
+
+    def _speed_up(self, node: Node, disk: Disk) -> None:
+        if self._sync_ms:
+            self._report("slow_sync", node.name)
+        if self._pause_ms:
+            self._report("pauses", node.name)
+        disk.set_delay(0)
+        disk.set_pauses(0)

@@ -1,0 +1,158 @@
+"""One server of a seed. It keeps its ports and its store across restarts."""
+
+import contextlib
+import shutil
+import signal
+import socket
+import subprocess
+from dataclasses import dataclass
+from pathlib import Path
+
+from tests.support.power_cut import PowerCutServer
+from tests.support.server_process import PATIENCE_S, Missing, ServerProcess, check
+from tests.swarm.disk import Disk
+
+INTERRUPTIONS = ("stop", "kill", "power_cut", "reload")
+
+
+@dataclass
+class Life:
+    """One process of a node."""
+
+    is_old_release: bool
+    had_disk_fault: bool = False
+    end: str = ""  # "stop", "kill" or "power_cut"; set just before the signal is sent
+
+    @property
+    def is_orderly(self) -> bool:
+        """The release under test had a healthy disk, and did not crash."""
+        return not self.is_old_release and not self.had_disk_fault and self.end in ("", "stop")
+
+
+class Node:
+    """Workloads configure a node before it starts. Only the seed's main thread starts and ends it."""
+
+    def __init__(self, name: str, folder: Path, binary: Path, has_store: bool) -> None:
+        self.name, self.folder, self.has_store = name, folder, has_store
+        self.is_pipit = binary.name != "nats-server"
+        self.interruptions = set(INTERRUPTIONS)  # a workload removes those that its guarantee excludes
+        self.disk: Disk | None = None
+        self.lives: list[Life] = []
+        self.store = folder / "disk"
+        self._binary = binary
+        self._program = folder / ("pipit" if self.is_pipit else "nats-server")
+        self._ports: dict[str, socket.socket] = {}
+        self._blocks: dict[str, list[str]] = {"": []}
+        self._server: ServerProcess | None = None
+        folder.mkdir()
+        self.install(binary)
+        self.configure(f'server_name: {name}, listen: "127.0.0.1:{self.port()}", http: "127.0.0.1:{self.port("http")}"')
+
+    def port(self, name: str = "client") -> int:
+        """Reserves a port on first use. Connections are refused while the server is down."""
+        if name not in self._ports:
+            reserved = self._ports[name] = socket.socket()
+            reserved.setsockopt(socket.SOL_SOCKET, socket.SO_REUSEADDR, 1)
+            reserved.bind(("127.0.0.1", 0))
+        return int(self._ports[name].getsockname()[1])
+
+    def configure(self, text: str, block: str = "") -> None:
+        """Adds text to the top level or to a block, such as "jetstream". Equal texts are added once."""
+        if text not in self._blocks.setdefault(block, []):
+            self._blocks[block].append(text)
+
+    def listen(self, block: str) -> int:
+        """Opens the listener of "websocket", "mqtt" or "leafnodes" without TLS, and returns its port."""
+        self.configure(f'listen: "127.0.0.1:{self.port(block)}"', block)
+        if block == "websocket":
+            self.configure("no_tls: true", block)
+        return self.port(block)
+
+    @property
+    def server(self) -> ServerProcess:
+        assert self._server
+        return self._server
+
+    @property
+    def has_crashed(self) -> bool:
+        return any(life.end in ("kill", "power_cut") for life in self.lives)
+
+    @property
+    def had_disk_fault(self) -> bool:
+        return any(life.had_disk_fault for life in self.lives)
+
+    def install(self, binary: Path) -> None:
+        """Takes effect at the next start."""
+        self._program.unlink(missing_ok=True)
+        self._program.symlink_to(binary)
+
+    def boot(self, seed: int, tools: Path) -> None:
+        """The first start."""
+        env = self.disk.env if self.disk else None
+        self._begin_life()
+        if "power_cut" in self.interruptions:
+            self._server = PowerCutServer(str(self._program), self._config("@DIR@/js"), seed, build=tools, env=env)
+            self.store = self.server.folder / "js"
+        else:
+            self._server = ServerProcess(self._program, self._config(str(self.store)), env=env)
+        self.server.ready()
+
+    def start(self) -> None:
+        self._begin_life()
+        self.server.launch()
+        try:
+            self.server.ready()
+        except Missing:
+            # The manual promises a start on a full disk, but not on one that fails every write.
+            if not (self.disk and self.disk.is_failing) or self.disk.fault == "full_disk":
+                raise
+            self.lives[-1].end = "stop"
+            self._keep_log(self.server.end()[1])
+            self.disk.heal()
+            self.start()
+
+    def end(self, how: str) -> None:
+        """Raises if the server has crashed by itself, or a sanitizer has reported an error."""
+        self.lives[-1].end = how
+        if how == "stop":
+            self.server.send(signal.SIGTERM)
+        elif not isinstance(self.server, PowerCutServer):
+            self.server.send(signal.SIGKILL)
+        elif how == "kill":
+            self.server.kill()
+        else:
+            self.server.cut()
+        self._keep_log(self.server.end()[1])
+
+    def check_store(self) -> None:
+        """Runs `pipit check` on the stopped server's store."""
+        done = subprocess.run([self._program, "check", self.store], capture_output=True, text=True, check=False,
+                              timeout=PATIENCE_S)
+        check(done.returncode == 0, f"pipit check exited with status {done.returncode}:", done.stdout, done.stderr)
+
+    def close(self, keeps_store: bool) -> None:
+        if not self._server:
+            return
+        try:
+            if not self.lives[-1].end:
+                self.end("kill")
+        finally:
+            self.server.process.kill()
+            if keeps_store:
+                with contextlib.suppress(OSError):
+                    shutil.copytree(self.store / "jetstream", self.folder / "store/jetstream")
+
+    def _begin_life(self) -> None:
+        self.lives.append(Life(self._program.readlink() != self._binary, bool(self.disk and self.disk.is_failing)))
+
+    def _config(self, store: str) -> str:
+        if self.has_store:
+            self.configure(f'store_dir: "{store}", max_file_store: 1G', "jetstream")
+        text = "".join(f"{block} {{\n  " + "\n  ".join(lines) + "\n}\n" if block else "\n".join(lines) + "\n"
+                       for block, lines in self._blocks.items())
+        (self.folder / "server.conf").write_text(text)
+        return text
+
+    def _keep_log(self, text: str) -> None:
+        with (self.folder / "server.log").open("a") as log:
+            print(f"{text}--- {self.lives[-1]}", file=log)
