@@ -10,7 +10,7 @@ import subprocess
 import sys
 from pathlib import Path
 
-from tests.docs.markdown import CODE_SPAN, METRIC, pages
+from tests.docs.markdown import CODE_SPAN, METRIC, Page, pages
 from tests.docs.tables import metrics
 from tests.support.project_files import project_files
 from tests.support.server_process import check, equal, tap
@@ -26,6 +26,8 @@ OTHER_NAMES = set(re.findall(r"\w+", """
 
 ROOT = Path(__file__).resolve().parents[2]
 PAGES = pages(ROOT)
+# The pages for contributors are not in the Debian package, so the manual names them without a link.
+ALL_PAGES = PAGES | {name: Page(ROOT, name) for name in ("tests/README.md", "tests/promises.md", "bench/README.md")}
 KEYS_OF_NATS_SERVER = set((ROOT / "tests/docs/nats_server_keys.txt").read_text().split())
 # Flags that the manual names and --help does not: of other programs, and refused ones.
 OTHER_FLAGS = {"--repair", "--give-up-unreadable", "--max-bytes", "--max-age", "--routes", "--list", "--gc-sections",
@@ -34,13 +36,13 @@ OTHER_FLAGS = {"--repair", "--give-up-unreadable", "--max-bytes", "--max-age", "
 
 def links_lead_somewhere():
     lost = []
-    for page in PAGES.values():
+    for page in ALL_PAGES.values():
         for line, target in page.links:
             if re.match(r"[a-z]+:", target):
                 continue
             name, _, anchor = target.partition("#")
             file = (page.file.parent / name).resolve() if name else page.file
-            known = PAGES.get(file.relative_to(ROOT).as_posix())
+            known = ALL_PAGES.get(file.relative_to(ROOT).as_posix())
             if not file.exists() or (anchor and known and anchor not in known.anchors):
                 lost.append(f"{page.name}:{line}: {target}")
     equal(lost, [])
@@ -90,8 +92,8 @@ def commands_exist():
     def help_of(*command):
         return subprocess.run([*command, "--help"], capture_output=True, text=True, check=False).stdout
 
-    texts = [span.strip("`") for page in PAGES.values() for line in page.prose for span in CODE_SPAN.findall(line)]
-    texts += [line.strip() for page in PAGES.values() for block in page.blocks for line in block.text.splitlines()]
+    texts = [span.strip("`") for page in ALL_PAGES.values() for line in page.prose for span in CODE_SPAN.findall(line)]
+    texts += [line.strip() for page in ALL_PAGES.values() for block in page.blocks for line in block.text.splitlines()]
 
     def named(pattern):
         found = {match[1] for text in texts if (match := re.match(pattern, text))}
@@ -112,7 +114,7 @@ def flags_exist():
     usage = subprocess.run([sys.argv[1], "--help"], capture_output=True, text=True, check=True).stdout
     known = set(re.findall(r"(?<![\w-])(--?\w+)", usage))
     lost = []
-    for page in PAGES.values():
+    for page in ALL_PAGES.values():
         spans = [span.strip("`") for line in page.prose for span in CODE_SPAN.findall(line)]
         commands = [line for block in page.blocks for line in block.text.splitlines()]
         for text in [*spans, *commands]:
@@ -132,13 +134,20 @@ def programs_are_the_examples():
 
 def promises_name_their_tests() -> None:
     """tests/tidy/tiers.py checks that each file of tests is run."""
-    rows = [row for head, *body in PAGES["docs/GUARANTEES_APPENDIX.md"].tables()
+    rows = [row for head, *body in ALL_PAGES["tests/promises.md"].tables()
             if head[0].startswith("promise") for row in body]
-    check(rows, "the appendix of GUARANTEES has no promises")
+    check(rows, "tests/promises.md has no promises")
     tests = set(project_files(ROOT, "tests/"))
     for promise, proof in rows:
         named = {span.strip("`") for span in CODE_SPAN.findall(proof)}
         check(named and named <= tests, f"no such test: {proof}, for: {promise}")
+
+
+def folders_of_tests_are_listed() -> None:
+    [rows] = [body for head, *body in ALL_PAGES["tests/README.md"].tables() if head[0] == "folder"]
+    folders = {name.split("/")[1] for name in project_files(ROOT, "tests/") if name.count("/") > 1}
+    missing = folders - {row[0].strip("`/") for row in rows}
+    check(not missing, "tests/README.md needs a row for", sorted(missing))
 
 
 # A name with an underscore, or one with capitals inside: a key, a metric, a function or a class.
@@ -150,10 +159,10 @@ def names_exist():
     """Those in code font, somewhere in the sources or in what nats-server knows."""
     known = KEYS_OF_NATS_SERVER | OTHER_NAMES | {row[0].strip("`") for row in metrics()}
     for file in project_files(ROOT):
-        if file.startswith(SOURCES) and "/corpus/" not in file and file != "tests/differences.md":
+        if file.startswith(SOURCES) and "/corpus/" not in file and file not in ("tests/differences.md", *ALL_PAGES):
             known |= set(NAME.findall((ROOT / file).read_text(errors="replace")))
     lost = []
-    for page in PAGES.values():
+    for page in ALL_PAGES.values():
         named = {name for line in page.prose for span in CODE_SPAN.findall(line) for name in NAME.findall(span)
                  if not METRIC.fullmatch(name)}  # tables_test.py and operating_test.py compare those with a server's
         lost += [f"{page.name}: {name}" for name in sorted(named - known)]
@@ -167,6 +176,7 @@ if __name__ == "__main__":
         ("the headline of README has the figures of PERFORMANCE", headline_is_that_of_performance),
         ("the Debian package has all that its pages link to", the_package_has_what_its_pages_link_to),
         ("each promise names a test that exists", promises_name_their_tests),
+        ("tests/README.md lists each folder of tests", folders_of_tests_are_listed),
         ("commands exist", commands_exist),
         ("flags exist", flags_exist),
         ("names in code font exist", names_exist),
