@@ -1,10 +1,10 @@
 #!/usr/bin/env python3
-"""Lints all files except those in older_files.txt: C++ with clang-tidy, Python with ruff, and Python other than tests
-with mypy.
+"""Lints all files except those in older_files.txt: C++ with clang-tidy, C and C++ with clang-format, Python with
+ruff, and Python other than tests with mypy.
 
     lint.py SOURCE_ROOT BUILD_ROOT TOOLS
 
-TOOLS: the folder where clang-tidy, ruff and mypy are. A check that has passed leaves the hash of all that it read in the
+TOOLS: the folder with the programs of linters.txt. A check that has passed leaves the hash of all that it read in the
 user's cache folder, and is not repeated for that hash.
 """
 import hashlib
@@ -30,7 +30,7 @@ FIXTURES = ("tests/leaf/fleet.py", "tests/leaf/joined.py", "tests/mqtt/device.py
 MADE_OF_OTHERS = ("tests/fuzz/replay_all.cc", "tests/fuzz/replay_tls.cc")
 LINE_LENGTH = "120"
 CACHE = Path(os.environ.get("XDG_CACHE_HOME") or Path.home() / ".cache", "pipit/lint")
-SETTINGS = (".clang-tidy", "tests/tidy/linters.txt", "tests/tidy/lint.py")
+SETTINGS = (".clang-format", ".clang-tidy", "tests/tidy/linters.txt", "tests/tidy/lint.py")
 
 # Both define what lies behind the same seam.
 ONE_OF_TWO = re.compile(r"transport/tls_(mbedtls|openssl)|.*/platform/portable")
@@ -85,6 +85,13 @@ def tidy(root: Path, build: Path, tools: Path, paths: list[str]) -> str:
             whole, "--", *flags)
 
 
+def formatting(root: Path, tools: Path, paths: list[str]) -> str:
+    read = "".join(path + (root / path).read_text(encoding="utf-8") for path in paths)
+    found = findings(root, "clang-format" + read, tools / "clang-format", "--dry-run", "--Werror", "--ferror-limit=1",
+                     *paths)
+    return found + "Run `./dev fmt` to format these files." if found else ""
+
+
 def checks(root: Path, build: Path, tools: Path, files: list[str]) -> Iterator[tuple[str, Callable[[], str]]]:
     """The name of each check, and a function that returns what it finds. The largest come first."""
     # As the library is compiled: files of one folder of the top go together.
@@ -96,6 +103,8 @@ def checks(root: Path, build: Path, tools: Path, files: list[str]) -> Iterator[t
             groups[library[0] if library else "/".join(path.split("/")[:depth])].append(path)
     for folder, paths in sorted(groups.items(), key=lambda group: -len(group[1])):
         yield f"clang-tidy, {folder}", partial(tidy, root, build, tools, sorted(paths))
+    if formatted := [path for path in files if path.endswith((".c", ".cc", ".h"))]:
+        yield "clang-format", partial(formatting, root, tools, formatted)
     python = [path for path in files if path.endswith(".py")]
     read = "".join([*python, *((root / path).read_text(encoding="utf-8") for path in project_files(root, ending=".py"))])
     if python:
@@ -115,7 +124,7 @@ def require_no_findings(linter: Callable[[], str]) -> None:
 
 def main() -> int:
     root, build, tools = (Path(argument).resolve() for argument in sys.argv[1:])
-    if missing := [name for name in ("clang-tidy", "ruff", "mypy") if not (tools / name).exists()]:
+    if missing := [name for name in ("clang-format", "clang-tidy", "ruff", "mypy") if not (tools / name).exists()]:
         print(f"Bail out! {tools} lacks {', '.join(missing)}. `./dev check` installs the linters.")
         return 1
     tap([(name, partial(require_no_findings, linter)) for name, linter in checks(root, build, tools, new_files(root))],
