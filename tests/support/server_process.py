@@ -324,6 +324,11 @@ class ServerProcess:
                 raise Missing(f"ended before {pattern!r}:\n{self._text}")
             self._text += (piece or b"").decode()
 
+    def read_log(self):
+        """What the current process has written to stderr so far."""
+        self._text += (self.process.stderr.read() or b"").decode(errors="replace")
+        return self._text
+
     def forget_log(self):
         """Reads what is on stderr, for servers that say more than a pipe holds."""
         while self.process.stderr.read(65536):

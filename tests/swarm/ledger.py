@@ -31,7 +31,9 @@ class Entry:
 
 
 class Ledger:
-    def __init__(self, workload: Workload, client: Connection, has_ids: bool = True) -> None:
+    def __init__(self, workload: Workload, client: Connection, has_ids: bool = True, name: str = "") -> None:
+        """Ledgers that share a stream need different names."""
+        self._name = workload.name + (f"-{name}" if name else "")
         self.entries: dict[str, Entry] = {}
         self._workload, self._client, self._has_ids = workload, client, has_ids
         self._largest = workload.pick("largest_bytes", [20, 500, 6000])
@@ -40,7 +42,7 @@ class Ledger:
     def add(self, subject: str, headers: Headers | None = None) -> Entry:
         """A new message that is not sent yet."""
         random = self._workload.random
-        label = f"{self._workload.name}-{next(self._numbers)}"
+        label = f"{self._name}-{next(self._numbers)}"
         data = f"{label} {random.randbytes(random.randrange(self._largest // 4)).hex() * 2}".encode()
         identity = {"Nats-Msg-Id": label} if self._has_ids else {}
         self.entries[label] = Entry(label, subject, data, {**identity, **(headers or {})})

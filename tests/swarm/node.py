@@ -5,6 +5,8 @@ import shutil
 import signal
 import socket
 import subprocess
+import threading
+from collections.abc import Callable
 from dataclasses import dataclass
 from pathlib import Path
 
@@ -42,8 +44,9 @@ class Node:
         self._binary = binary
         self._program = folder / ("pipit" if self.is_pipit else "nats-server")
         self._ports: dict[str, socket.socket] = {}
-        self._blocks: dict[str, list[str]] = {"": []}
+        self._blocks: dict[str, list[str | Callable[[], str]]] = {"": []}
         self._server: ServerProcess | None = None
+        self._log_lock = threading.Lock()
         folder.mkdir()
         self.install(binary)
         self.configure(f'server_name: {name}, listen: "127.0.0.1:{self.port()}", http: "127.0.0.1:{self.port("http")}"')
@@ -56,8 +59,11 @@ class Node:
             reserved.bind(("127.0.0.1", 0))
         return int(self._ports[name].getsockname()[1])
 
-    def configure(self, text: str, block: str = "") -> None:
-        """Adds text to the top level or to a block, such as "jetstream". Equal texts are added once."""
+    def configure(self, text: str | Callable[[], str], block: str = "") -> None:
+        """Adds text to the top level or to a block, such as "jetstream". Equal texts are added once.
+
+        A function is called at the first start, so several workloads can contribute to its text.
+        """
         if text not in self._blocks.setdefault(block, []):
             self._blocks[block].append(text)
 
@@ -80,6 +86,12 @@ class Node:
     @property
     def had_disk_fault(self) -> bool:
         return any(life.had_disk_fault for life in self.lives)
+
+    def has_logged(self, text: str) -> bool:
+        """Searches the logs of all its processes. Call it only in check()."""
+        earlier = self.folder / "server.log"
+        with self._log_lock:
+            return text in self.server.read_log() or (earlier.exists() and text in earlier.read_text())
 
     def install(self, binary: Path) -> None:
         """Takes effect at the next start."""
@@ -148,8 +160,9 @@ class Node:
     def _config(self, store: str) -> str:
         if self.has_store:
             self.configure(f'store_dir: "{store}", max_file_store: 1G', "jetstream")
+        blocks = {block: [line() if callable(line) else line for line in lines] for block, lines in self._blocks.items()}
         text = "".join(f"{block} {{\n  " + "\n  ".join(lines) + "\n}\n" if block else "\n".join(lines) + "\n"
-                       for block, lines in self._blocks.items())
+                       for block, lines in blocks.items())
         (self.folder / "server.conf").write_text(text)
         return text
 

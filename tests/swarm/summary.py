@@ -15,12 +15,14 @@ class Summary:
         self.failures: dict[str, list[int]] = defaultdict(list)
         self.choice_names: set[str] = set()
         self._exemptions: Counter[str] = Counter()
+        self._counts: Counter[str] = Counter()
 
     def add(self, seed: int, result: Result) -> None:
         self.met.update(result.met.keys())
         self.met.update((name, "seeds") for name in result.choices.get("workloads", "").split(",") if name)
         self.choice_names.update(result.choices)
         self._exemptions.update(result.exemptions)
+        self._counts.update(result.counts)
         for rule in result.failures:
             self.failures[rule].append(seed)
 
@@ -29,6 +31,8 @@ class Summary:
         yield " " * 18 + " ".join(COLUMNS)
         for name in sorted({name for name, _ in self.met}):
             yield f"{name:18}" + " ".join(f"{self.met[name, column]:{len(column)}}" for column in COLUMNS)
+        for what, count in sorted(self._counts.items()):
+            yield f"Counted {count}: {what}"
         for exemption, count in sorted(self._exemptions.items()):
             yield f"Exempt in {count} seeds: {exemption}"
         for rule, seeds in sorted(self.failures.items()):

@@ -104,6 +104,10 @@ class Workload:
         """Counts for the summary. "rollback" means that a client was told of a failed write."""
         self.world.result.met[self.name, disturbance] += 1
 
+    def count(self, what: str, amount: int = 1) -> None:
+        """Adds to a figure that the summary reports, but does not judge."""
+        self.world.result.counts[f"{self.name}: {what}"] += amount
+
     def expect(self, holds: object, rule: str, *evidence: object, unless: Exemption | None = None) -> bool:
         """Records a failure, and continues. `rule` is a fixed sentence, by which the summary groups seeds."""
         if holds:

@@ -24,6 +24,7 @@ class Result:
     failures: dict[str, str] = field(default_factory=dict)  # the first evidence for each broken rule
     exemptions: set[str] = field(default_factory=set)
     met: Counter[tuple[str, str]] = field(default_factory=Counter)  # by workload and disturbance
+    counts: Counter[str] = field(default_factory=Counter)
 
 
 class World:
