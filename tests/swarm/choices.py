@@ -29,7 +29,7 @@ class Choices:
             elif isinstance(chosen, str | bool):
                 raise ValueError(f"{name}={text}: expected one of {', '.join(named)}")
             else:
-                chosen = type(chosen)(text)  # type: ignore[assignment]
+                chosen = type(chosen)(text)
         self.made[name] = str(chosen)
         return chosen
 

@@ -69,6 +69,16 @@ class Ledger:
         entry.sequences.add(sequence)
         return entry
 
+    def keep_storing(self, *subjects: str, burst: int = 3) -> None:
+        """Stores messages on random ones of these subjects until the disturbances end."""
+        while self._workload.running(0.04):
+            self.store(*(self.add(self._workload.random.choice(subjects)) for _ in range(burst)))
+
+    def confirmed(self) -> dict[int, Entry]:
+        """By ascending sequence."""
+        found = {sequence: entry for entry in list(self.entries.values()) for sequence in list(entry.sequences)}
+        return dict(sorted(found.items()))
+
     def await_replies(self) -> None:
         self._workload.await_none(lambda: [entry for entry in self.entries.values()
                                            if not all(call.ended.is_set() for call in entry.calls)],
@@ -93,11 +103,17 @@ class Ledger:
                        entry, owners[sequence], unless=loss)
             allowed = 1 if self._has_ids else max(len(entry.calls), 1)
             expect(copies[entry.label] <= allowed, "a message is stored once", entry)
-            self._check_replies(entry, copies[entry.label] > 0)
+            if copies[entry.label] or entry.sequences:
+                self._check_replies(entry)
 
-    def _check_replies(self, entry: Entry, is_stored: bool) -> None:
+    def check_latest(self, stored: Mapping[int, Stored]) -> None:
+        """As check(), for a stream in which a message may replace the earlier ones of its subject."""
+        latest, confirmed = {message.subject: sequence for sequence, message in stored.items()}, self.confirmed()
+        self.check(stored, lambda sequence: sequence < latest.get(confirmed[sequence].subject, 0))
+
+    def _check_replies(self, entry: Entry) -> None:
         sent = [call for call in entry.calls if call.life]
-        if not is_stored or not sent or not all(call.life and call.life.is_orderly for call in sent):
+        if not sent or not all(call.life and call.life.is_orderly for call in sent):
             return
         answers = [json_of(call.reply) for call in sent]
         self._workload.expect(any("error" not in answer and not answer.get("duplicate") for answer in answers),

@@ -5,6 +5,7 @@ import shutil
 import signal
 import socket
 import subprocess
+import time
 import threading
 from collections.abc import Callable
 from dataclasses import dataclass
@@ -15,6 +16,7 @@ from tests.support.server_process import PATIENCE_S, Missing, ServerProcess, che
 from tests.swarm.disk import Disk
 
 INTERRUPTIONS = ("stop", "kill", "power_cut", "reload")
+STOP_WAIT_S = 2  # how long a stopping server waits for unfinished work
 
 
 @dataclass
@@ -24,11 +26,12 @@ class Life:
     is_old_release: bool
     had_disk_fault: bool = False
     end: str = ""  # "stop", "kill" or "power_cut"; set just before the signal is sent
+    stopped_slowly: bool = False
 
     @property
     def is_orderly(self) -> bool:
-        """The release under test had a healthy disk, and did not crash."""
-        return not self.is_old_release and not self.had_disk_fault and self.end in ("", "stop")
+        """The release under test had a healthy disk, did not crash, and had the time to finish its work."""
+        return not (self.is_old_release or self.had_disk_fault or self.stopped_slowly) and self.end in ("", "stop")
 
 
 class Node:
@@ -40,6 +43,7 @@ class Node:
         self.interruptions = set(INTERRUPTIONS)  # a workload removes those that its guarantee excludes
         self.disk: Disk | None = None
         self.lives: list[Life] = []
+        self.before_stop: list[Callable[[], None]] = []  # for requests that should be in flight at a clean stop
         self.store = folder / "disk"
         self._binary = binary
         self._program = folder / ("pipit" if self.is_pipit else "nats-server")
@@ -125,7 +129,11 @@ class Node:
 
     def end(self, how: str) -> None:
         """Raises if the server has crashed by itself, or a sanitizer has reported an error."""
+        if how == "stop":
+            for send_requests in self.before_stop:
+                send_requests()
         self.lives[-1].end = how
+        began = time.monotonic()
         if how == "stop":
             self.server.send(signal.SIGTERM)
         elif not isinstance(self.server, PowerCutServer):
@@ -134,7 +142,9 @@ class Node:
             self.server.kill()
         else:
             self.server.cut()
-        self._keep_log(self.server.end()[1])
+        _, log = self.server.end()
+        self.lives[-1].stopped_slowly = time.monotonic() - began >= STOP_WAIT_S
+        self._keep_log(log)
 
     def check_store(self) -> None:
         """Runs `pipit check` on the stopped server's store."""

@@ -37,3 +37,6 @@ class Publishes(Workload):
 
     def check(self) -> None:
         self.ledger.check(read_stream(self.client, self.name))
+        denied = [entry for entry in self.ledger.entries.values() for call in entry.calls
+                  if call.reply and call.reply.status == b"503" and call.life and not call.life.is_old_release]
+        self.expect(not denied, "an existing stream is a responder", denied)
