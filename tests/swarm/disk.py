@@ -6,6 +6,7 @@ import subprocess
 from pathlib import Path
 
 from tests.support.slow_disk import SlowDisk
+from tests.swarm.choices import Choices
 
 FAULTS = ("full_disk", "write_errors", "sync_errors")
 OWN_MOUNTS = ("unshare", "--user", "--map-root-user", "--mount")
@@ -17,6 +18,11 @@ def can_mount() -> bool:
     """Whether a command that starts with OWN_MOUNTS can mount a tmpfs."""
     command = [*OWN_MOUNTS, "mount", "-t", "tmpfs", "none", "/mnt"]
     return subprocess.run(command, capture_output=True, check=False).returncode == 0
+
+
+def choose_fault(choices: Choices) -> str:
+    full = "full_disk" if can_mount() else "write_errors"
+    return choices.pick("disk", ["none", "none", full, "write_errors", "sync_errors", full, "write_errors"])
 
 
 class Disk(SlowDisk):

@@ -5,7 +5,7 @@ import time
 from collections.abc import Callable, Iterator
 from functools import partial
 
-from tests.swarm.disk import FAULTS, Disk, can_mount
+from tests.swarm.disk import FAULTS, Disk, choose_fault
 from tests.swarm.node import INTERRUPTIONS, Node
 from tests.swarm.world import World
 
@@ -22,9 +22,7 @@ class Disturbances:
         self._world, self._report = world, report
         choices = world.choices
         self.seconds = choices.pick("seconds", [6.0])
-        self._fault = choices.pick("disk", ["none", "none", *FAULTS, *FAULTS[:2]])
-        if self._fault == "full_disk" and not can_mount():
-            self._fault = choices.made["disk"] = "write_errors"
+        self._fault = choose_fault(choices)
         self._sync_ms = choices.pick("sync_ms", [0, 20])
         self._pause_ms = choices.pick("pause_ms", [0, 0, 5, 30])
         self._interruptions = choices.sample("interruptions", dict.fromkeys(INTERRUPTIONS, 1) | {"stop": 2}, [0, 1, 1, 2, 3])

@@ -5,8 +5,8 @@ import shutil
 import signal
 import socket
 import subprocess
-import time
 import threading
+import time
 from collections.abc import Callable
 from dataclasses import dataclass
 from pathlib import Path

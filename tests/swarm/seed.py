@@ -9,6 +9,7 @@ from functools import partial
 from pathlib import Path
 
 from tests.swarm.connection import retries
+from tests.swarm.disk import choose_fault
 from tests.swarm.disturbances import Disturbances
 from tests.swarm.workload import Workload, discover
 from tests.swarm.world import World
@@ -43,9 +44,13 @@ class Seed:
         world, kinds = self._world, discover()
         weights = {name: kind.weight for name, kind in kinds.items() if not kind.missing(world.settings)}
         # Small sets matter: the commits of one workload can hide a defect that another would show.
-        for name in world.choices.sample("workloads", weights, [2, 2, 3, 3, 4, 4, 5, 6, 8]):
+        names = set(world.choices.sample("workloads", weights, [2, 2, 3, 3, 4, 4, 5, 6, 8]))
+        if choose_fault(world.choices) == "full_disk" and world.choices.chance("ballast", 80):
+            names.add("ballast")
+        for name in sorted(names):
             self._workloads.append(kinds[name](world, name))
             self._workloads[-1].configure()
+            self._workloads[-1].met("seeds")
 
     def _work(self) -> None:
         world = self._world

@@ -19,7 +19,6 @@ class Summary:
 
     def add(self, seed: int, result: Result) -> None:
         self.met.update(result.met.keys())
-        self.met.update((name, "seeds") for name in result.choices.get("workloads", "").split(",") if name)
         self.choice_names.update(result.choices)
         self._exemptions.update(result.exemptions)
         self._counts.update(result.counts)

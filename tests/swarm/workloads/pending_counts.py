@@ -52,7 +52,7 @@ class PendingCounts(Workload):
     def check(self) -> None:
         self.client.api(f"STREAM.DELETE.{self.name}", accept=(NO_STREAM,))
         create_stream(self, self.client, retention=self.retention, max_msgs_per_subject=5, allow_msg_ttl=True)
-        life, expires = self.node.lives[-1], self.removal == "expiry"
+        first_life, expires = len(self.node.lives) - 1, self.removal == "expiry"
         if self.policy == "all":
             self.create_reader()
         staying = [max(entry.sequences) for entry in self.store("stays", {})]
@@ -63,8 +63,9 @@ class PendingCounts(Workload):
         for _ in retries("a pending count of 0 in consumer info"):
             for delivery in fetch(self.client, self.name, "reader", 3):
                 remaining = sum(sequence > delivery.sequence for sequence in staying)
-                may_repeat = expires and (self.node.has_crashed or self.node.had_disk_fault)
-                if delivery.attempt == 1 and not life.is_old_release:
+                lives = self.node.lives[first_life:]
+                may_repeat = expires and not all(life.is_orderly for life in lives)
+                if delivery.attempt == 1 and not lives[0].is_old_release:
                     self.expect(delivery.pending == remaining, "a delivery's pending count is exact", delivery.reply,
                                 remaining, unless=REPEATED_EXPIRY if may_repeat else None)
             if not self.client.api(f"CONSUMER.INFO.{self.name}.reader")["num_pending"]:
