@@ -1,5 +1,5 @@
-// In Chromium, the browser SDK of 0.4.0 works with this server, and this SDK works with the server of 0.4.0.
-// It needs $OLD_PIPIT and the git history.
+// In Chromium, the browser SDKs of 0.4.0 and 0.5.0 work with this server, and this SDK works with their servers.
+// It needs $OLD_PIPIT, $PIPIT_0_4 and the git history.
 //
 //   node --test-reporter=tap module_released.test.mjs
 import { deepEqual, equal } from "node:assert/strict";
@@ -12,8 +12,9 @@ import { Broker } from "./broker.mjs";
 import { Chromium } from "./chromium.mjs";
 import { kAuthorization, kRooms, Site } from "./module_site.mjs";
 
-const kRelease = "b2108868", kVisitor = "tests/interop/module_visitor.mjs";
+const kReleases = { "0.4.0": "b2108868", "0.5.0": "0cfe4b9d" }, kVisitor = "tests/interop/module_visitor.mjs";
 const skip = !process.env.OLD_PIPIT && "OLD_PIPIT is not set";
+const needsOldest = { skip: !process.env.PIPIT_0_4 && "PIPIT_0_4 is not set" };
 
 // Returns a tab that has sent and received messages across a restart of its server.
 async function chat(t, { script, program, options = {} }) {
@@ -30,16 +31,21 @@ async function chat(t, { script, program, options = {} }) {
   return tab;
 }
 
-test("the released SDK works with this server", { skip }, async (t) => {
+async function chatWithSdkOf(t, commit) {
   const folder = mkdtempSync(join(tmpdir(), "pipit-released-"));
   t.after(() => rmSync(folder, { recursive: true }));
-  const input = execFileSync("git", ["archive", kRelease, "server/package/page", kVisitor], { cwd: new URL("../..", import.meta.url) });
+  const input = execFileSync("git", ["archive", commit, "server/package/page", kVisitor], { cwd: new URL("../..", import.meta.url) });
   execFileSync("tar", ["-x", "-C", folder], { input });
   await chat(t, { script: join(folder, kVisitor) });
-});
+}
 
-test("with the released server, headers and deadlines work, and `since` is reported", { skip }, async (t) => {
-  const tab = await chat(t, { program: process.env.OLD_PIPIT, options: { headers: { Room: "hall" }, deadline: Date.now() + 3_600_000 } });
+for (const [version, commit] of Object.entries(kReleases))
+  test(`the SDK of ${version} works with this server`, { skip }, (t) => chatWithSdkOf(t, commit));
+
+test("this SDK works with the previous release's server", { skip }, (t) => chat(t, { program: process.env.OLD_PIPIT }));
+
+test("with the server of 0.4.0, headers and deadlines work, and `since` is reported", needsOldest, async (t) => {
+  const tab = await chat(t, { program: process.env.PIPIT_0_4, options: { headers: { Room: "hall" }, deadline: Date.now() + 3_600_000 } });
   await tab.run(() => { visitor.pipit.follow("chat.lobby", { since: 1, onMessage: ({ text }) => visitor.errors.push(text) }); });
   await tab.until(() => visitor.errors.length > 0);
   deepEqual(await tab.run(() => visitor.errors), ["The option `since` needs a server newer than 0.4.0."]);

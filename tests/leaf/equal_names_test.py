@@ -1,7 +1,7 @@
 #!/usr/bin/env python3
 """Proves that internal traffic stays off leaf links, and that equal names on different edges do not collide.
 
-    equal_names_test.py PIPIT [CASE]     $OLD_PIPIT: the binary of the previous release
+    equal_names_test.py PIPIT [CASE]     $PIPIT_0_4: the binary of 0.4.0
 """
 
 import os
@@ -239,10 +239,10 @@ def test_clones_get_their_own_consumers():
 
 
 def test_clones_of_an_old_image():
-    if "OLD_PIPIT" not in os.environ:
-        raise Skipped("OLD_PIPIT is not set")
+    if "PIPIT_0_4" not in os.environ:
+        raise Skipped("PIPIT_0_4 is not set")
     for hub in beside_genuine(PIPIT, 14):
-        clone_copies(hub, os.environ["OLD_PIPIT"])
+        clone_copies(hub, os.environ["PIPIT_0_4"])
 
 
 def test_an_outbox_without_a_server_name_warns_about_copies():

@@ -1,7 +1,7 @@
 #!/usr/bin/env python3
 """Proves that only the hub's stream releases the messages of an outbox, and that mappings keep working.
 
-    outbox_replies_test.py PIPIT [CASE]     $OLD_PIPIT: the previous release; $SYNC_GATE_SO: the target sync_gate
+    outbox_replies_test.py PIPIT [CASE]     $PIPIT_0_4: the binary of 0.4.0; $SYNC_GATE_SO: the target sync_gate
 """
 
 import contextlib
@@ -84,9 +84,9 @@ def test_no_domains():
 
 
 def test_an_older_edge_behind_a_pipit_hub():
-    if not os.environ.get("OLD_PIPIT"):
-        raise Skipped("OLD_PIPIT is not set")
-    fill_the_hub_beside_another_edge("telemetry", desk_binary=os.environ["OLD_PIPIT"], binary=PIPIT)
+    if not os.environ.get("PIPIT_0_4"):
+        raise Skipped("PIPIT_0_4 is not set")
+    fill_the_hub_beside_another_edge("telemetry", desk_binary=os.environ["PIPIT_0_4"], binary=PIPIT)
 
 
 def test_the_hub_replaces_its_stream():

@@ -2,7 +2,7 @@
 """Proves that a restarted outbox searches the hub only for messages that it may have sent, that it distrusts a stale
 bound, and that a search survives reconnects. outbox_once_test.py covers stores that are replaced by a copy.
 
-    outbox_restart_test.py PIPIT [CASE]     $OLD_PIPIT: the previous release; $SYNC_GATE_SO: the target sync_gate
+    outbox_restart_test.py PIPIT [CASE]     $PIPIT_0_4: the binary of 0.4.0; $SYNC_GATE_SO: the target sync_gate
 """
 
 import contextlib
@@ -170,12 +170,12 @@ def test_a_repair():
 
 
 def test_a_downgrade():
-    if not os.environ.get("OLD_PIPIT"):
-        raise Skipped("OLD_PIPIT is not set")
+    if not os.environ.get("PIPIT_0_4"):
+        raise Skipped("PIPIT_0_4 is not set")
     with offline_backlog() as (near, far, there, line):
         near.stop()
         freeze_after_the_first_message(line)
-        with ServerProcess(os.environ["OLD_PIPIT"], config=near.config.read_text()) as old:
+        with ServerProcess(os.environ["PIPIT_0_4"], config=near.config.read_text()) as old:
             wait_at_hub(there, 2)
             kill(old)
         line.cut()

@@ -12,7 +12,7 @@ ACCEPTED = (
     # Minimal container images drop manual pages at installation.
     r"^Mosquitto's manual is not installed",
     # These cases belong to `./dev deep`, which always provides what they need.
-    r"^(OLD_PIPIT|HUB_SERVERS) is not set",
+    r"^(OLD_PIPIT|PIPIT_0_4|HUB_SERVERS) is not set",
 )
 TAP_SKIP = re.compile(r"^(?:ok\b[^#\n]*|1\.\.0 *)# *(?:skip|todo)\b *(.*)", re.IGNORECASE | re.MULTILINE)
 

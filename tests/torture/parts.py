@@ -17,6 +17,7 @@ TESTS = Path(__file__).resolve().parents[1]
 SCALE = float(os.environ.get("TORTURE_SCALE", "1"))
 HANG_S = 3600
 SEEDS_PER_RUN = 10**6  # runs of the same test get disjoint ranges of seeds
+SYNC_GATE = "tests/support/sync_gate.so"
 SIMULATED_DISK = ("tests/sim/disk_journal.so", "tests/sim/power_cut")
 
 
@@ -41,6 +42,12 @@ def script(path: str | Path, *arguments: object, broker: str = "pipit", needs: t
     return Run([sys.executable, str(TESTS / path), broker, *map(str, arguments)], (broker, *needs), env=env)
 
 
+def swarm(first_seed: int, count: int) -> Run:
+    broker, seeds = "tests/broker/pipit", f"{first_seed}-{first_seed + count - 1}"
+    return Run([sys.executable, str(TESTS / "swarm/run.py"), "--pipit", broker, "--seeds", seeds],
+               (broker, SYNC_GATE, *SIMULATED_DISK))
+
+
 def memory_parts() -> dict[str, list[Run]]:
     runs = {path.stem: script(path, "--full") for path in sorted(TESTS.glob("memory/*_test.py"))}
     # The two longest programs get a part each.
@@ -50,11 +57,10 @@ def memory_parts() -> dict[str, list[Run]]:
 
 def parts(seed: int) -> dict[str, list[Run]]:
     seeds = [seed + run * SEEDS_PER_RUN for run in range(20)]
-    gate = "tests/support/sync_gate.so"
     pages = Run(["node", "--test-reporter=tap", str(TESTS / "interop/moving_pages.test.mjs"), "200", str(scaled(12)),
                  str(seed)], ("pipit",), env={"PIPIT_SERVER": "./pipit"})
     return {
-        "disk": [script("torture/ack_after_sync_test.py", gate, needs=(gate,)),
+        "disk": [script("torture/ack_after_sync_test.py", SYNC_GATE, needs=(SYNC_GATE,)),
                  script("torture/full_disk_test.py"),
                  script("torture/startup_test.py", "--messages", scaled(10_000_000), "--subjects", scaled(1_000_000)),
                  script("torture/fast_batch_kill_test.py", "--kills", scaled(500), "--seed", seed),
@@ -77,6 +83,7 @@ def parts(seed: int) -> dict[str, list[Run]]:
         "pages": [script("rooms/front_bans_test.py", "cluster"),
                   script("monitor/health_test.py", "--page", broker="tests/monitor/pipit_short_minutes"), pages],
         **{f"cluster-{part + 1}": [script("torture/bad_cluster_test.py", scaled(1200), seeds[part])] for part in range(3)},
+        **{f"swarm-{part + 1}": [swarm(seeds[part], scaled(500))] for part in range(4)},
     }
 
 

@@ -1,6 +1,6 @@
 #!/usr/bin/env python3
 """Proves with the binary that compressed blocks serve consumers, mirrors and backups, also beside erasures, that an import fits a
-disk that is smaller than its messages, and which stores 0.4.0 ($OLD_PIPIT) opens.
+disk that is smaller than its messages, and which stores 0.4.0 ($PIPIT_0_4) opens.
 
     compression_test.py PIPIT [CASE]
 """
@@ -100,9 +100,9 @@ def test_an_import_needs_less_space_than_its_messages():
 
 
 def start_old_release(server):
-    if "OLD_PIPIT" not in os.environ:
-        raise Skipped("OLD_PIPIT is not set")
-    return ServerProcess(os.environ["OLD_PIPIT"], CONFIG % (server.folder / "js"))
+    if "PIPIT_0_4" not in os.environ:
+        raise Skipped("PIPIT_0_4 is not set")
+    return ServerProcess(os.environ["PIPIT_0_4"], CONFIG % (server.folder / "js"))
 
 
 def check_old_release_opens(server):
