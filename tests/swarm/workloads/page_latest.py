@@ -1,0 +1,50 @@
+"""Dashboards read a last-value stream with `Latest`, while a back end replaces its values."""
+
+from functools import partial
+
+from tests.swarm.browser import Page, PageWorkload
+from tests.swarm.ledger import Ledger
+from tests.swarm.streams import create_stream, read_stream
+
+
+class PageLatest(PageWorkload):
+    weight = 0.5
+
+    def configure(self) -> None:
+        self.site.serve(self, history=[self.name])
+        self.subjects = [f"{self.name}.{number}" for number in range(self.pick("subjects", [2, 20]))]
+
+    def set_up(self) -> None:
+        self.client = self.connect(self.site.hub)
+        self.ledger = Ledger(self, self.client)
+        self.shown: dict[str, dict[str, int]] = {}
+        create_stream(self, self.client, max_msgs_per_subject=1)
+        self.ledger.store(*map(self.ledger.add, self.subjects))
+
+    def open_page(self) -> None:
+        user = f"user{len(self.shown)}"
+        self.shown[user] = {}
+        Page(self, user, values=partial(self.show, user)).do("latest", f"{self.name}.*")
+
+    def show(self, user: str, is_loaded: bool, values: dict[str, int]) -> None:
+        if not is_loaded:
+            return
+        # The copy of a front-end server can lag behind the hub.
+        self.expect(self.site.has_fronts or len(values) == len(self.subjects), "a load has every subject", values)
+        self.expect(all(values.get(subject, 0) >= sequence for subject, sequence in self.shown[user].items()),
+                    "a value never goes back", self.shown[user], values)
+        self.shown[user] = values
+
+    def run(self) -> None:
+        while self.running(0.15):
+            if len(self.shown) < 4 and self.random.random() < 0.15:
+                self.open_page()
+            for _ in range(self.random.randint(1, 10)):
+                self.ledger.send(self.ledger.add(self.random.choice(self.subjects)))
+
+    def check(self) -> None:
+        self.open_page()
+        self.ledger.store(self.ledger.add(self.subjects[0]))
+        stored = {message.subject: sequence for sequence, message in read_stream(self.client, self.name).items()}
+        self.await_none(lambda: {user: values.items() ^ stored.items() for user, values in self.shown.items()
+                                 if values != stored}, "`Latest` equals the stream")
