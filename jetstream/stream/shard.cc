@@ -161,8 +161,17 @@ void Shard::settle() {
   }
   waits_ = true;
   const Progress::News news = progress_.look();
-  release(durable_, news.durable, news.failed);
-  release(written_, news.written, news.failed);
+  for (const FailedTickets& each : news.failed) {
+    if (each.from > each.through) continue;
+    // Merging can make a very old ticket look failed, but never a failed one look committed.
+    if (constexpr size_t kMaxRanges = 64; failed_.size() == kMaxRanges) {
+      failed_[1].from = std::min(failed_[0].from, failed_[1].from);
+      failed_.erase(failed_.begin());
+    }
+    failed_.push_back(each);
+  }
+  release(durable_, news.durable, failed_);
+  release(written_, news.written, failed_);
 }
 
 // A failed ticket is passed by later ones that did not fail, so failures come first.
@@ -173,17 +182,12 @@ void Shard::release(AckQueue& queue, store::Ticket through,
       return each.from <= ticket && ticket <= each.through;
     });
   };
-  // Of what failed only the removal of something older: the message itself is there.
-  if (!failed.empty())
-    queue.for_each([&](PendingAck& ack) {
-      if (ack.ticket != ack.through && failure(ack.through) != failed.end() &&
-          failure(ack.ticket) == failed.end())
-        ack.through = ack.ticket;
-    });
   while (!queue.empty()) {
     const PendingAck& ack = queue.front();
     const auto found = failure(ack.ticket);
-    if (found == failed.end() && ack.through > through) break;
+    // If only the removal of older messages has failed, the message itself is stored.
+    const store::Ticket last = failure(ack.through) == failed.end() ? ack.through : ack.ticket;
+    if (found == failed.end() && last > through) break;
     if (ack.stream == nullptr) [[unlikely]]
       tasks_.extract(ack.seq).mapped()();
     else if (found != failed.end())

@@ -145,6 +145,7 @@ class Shard final : public Guest {
   AckQueue durable_, written_;
   MemoryTally waiting_memory_;  // of batches and acknowledgements
   Progress progress_;
+  std::vector<FailedTickets> failed_;  // oldest first
   bool waits_ = false;
   TimerQueue<Stream> timers_;  // for tend()
   std::vector<Stream*> to_deliver_;
