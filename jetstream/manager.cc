@@ -133,7 +133,7 @@ Shard& Manager::make_shard(size_t home) {
   Shard& shard = *shards_.emplace_back(
       std::make_unique<Shard>(settings_, clock_, reader_, storage_.batches(), home));
   shard.use(catalogue_->job_streams());
-  shard.progress().share(storage_.commits(), [this] { expect_commit(); });
+  shard.share(storage_.commits(), [this] { expect_commit(); });
   shard.tell_changes([this] { followers_->wake(); });
   shard.tell_rousing([this](const std::string& stream) { followers_->rouse(stream); });
   shard.ask_followers([this](const StreamSetup& stream, uint64_t seq, std::string_view subject) {
@@ -243,6 +243,7 @@ void Manager::tell_changes() {
 Result<void> Manager::remove_messages(const SetupRef& stream,
                                       const std::vector<store::SequenceRange>& ranges) {
   commits_.begin();
+  const store::Ticket first = storage_.commits().first_unfailed();
   store::Ticket ticket = 0;
   bool has_removed = false;
   for (const store::SequenceRange& range : ranges) {
@@ -256,6 +257,8 @@ Result<void> Manager::remove_messages(const SetupRef& stream,
   if (!has_removed) return {};
   PIPIT_TRY(commits_.wait(ticket, stream->ack_when));
   consumers_->messages_went(stream);
+  if (storage_.commits().outcome(first, ticket, stream->ack_when) != CommitOutcome::committed)
+    return storage_.commits().error(first, ticket, stream->ack_when);
   return {};
 }
 
@@ -314,15 +317,15 @@ void Manager::more_is_safe() {
     if (shard->progress().wakes()) wake(shard->home());
 }
 
-void Manager::failed(store::Ticket from, store::Ticket through, const Error& error) {
-  commits_.failed({from, through, error});
-  followers_->progress().failed({from, through, error});
+void Manager::failed(const Error* error) {
+  (void)commits_.wake();
+  if (error == nullptr) followers_->progress().count_lost_writes();
   followers_->wake();
   for (Shard* const shard : homes_.used_shards()) {
-    shard->progress().failed({from, through, error});
+    if (error == nullptr) shard->progress().count_lost_writes();
     wake(shard->home());
   }
-  if (error.sys_errno == ENOSPC) {
+  if (error != nullptr && error->sys_errno == ENOSPC) {
     // Not for each of those who try again meanwhile.
     constexpr int64_t kTellEveryNs = 10'000'000'000;
     const int64_t now = clock_.monotonic_ns();

@@ -196,15 +196,9 @@ void Storage::expect(StorageUser& user) {
   expecting_.push_back(&user);
 }
 
-void Storage::written(store::Ticket through) {
-  commits_.written = through;
-  tell_commit();
-}
+void Storage::written(store::Ticket /*through*/) { tell_commit(); }
 
-void Storage::durable(store::Ticket through) {
-  commits_.durable = through;
-  tell_commit();
-}
+void Storage::durable(store::Ticket /*through*/) { tell_commit(); }
 
 void Storage::tell_commit() {
   const std::lock_guard telling(telling_mutex_);
@@ -218,7 +212,7 @@ void Storage::tell_commit() {
 
 void Storage::failed(store::Ticket from, store::Ticket through, const Error& error) {
   const std::lock_guard lock(users_mutex_);
-  for (StorageUser* const each : users_) each->failed(from, through, error);
+  for (StorageUser* const each : users_) each->failed(&error);
   settings_.log(Settings::Say::error, "JetStream store: " + error.text + "; " +
                                           std::to_string(through - from + 1) +
                                           " messages and other changes were rolled back");
@@ -249,7 +243,7 @@ void Storage::lost(store::StreamId id, store::SequenceRange range) {
 // After a failure, consumers write their whole state and repeat their deletions. This failure has no tickets.
 void Storage::write_state_again() {
   const std::lock_guard lock(users_mutex_);
-  for (StorageUser* const each : users_) each->failed(1, 0, {});
+  for (StorageUser* const each : users_) each->failed(nullptr);
 }
 
 void Storage::writable_again() {

@@ -27,7 +27,6 @@
 #include "jetstream/store/store_thread.h"
 #include "jetstream/stream/js_clock.h"
 #include "jetstream/stream/open_batches.h"
-#include "jetstream/stream/progress.h"
 
 namespace pipit::js {
 
@@ -37,7 +36,8 @@ class StorageUser {
   virtual ~StorageUser() = default;
   // The store has written or synced more since the user called Storage::expect().
   virtual void more_is_safe() = 0;
-  virtual void failed(store::Ticket from, store::Ticket through, const Error& error) = 0;
+  // Writes were rolled back. Null: they were refused or lost, so Storage::commits() does not show them.
+  virtual void failed(const Error* error) = 0;
   // Corruption has destroyed messages of this stream, which may belong to another account.
   virtual void lost(store::StreamId stream, store::SequenceRange range) = 0;
 };
@@ -76,8 +76,8 @@ class Storage final : public store::StoreListener {
   // [any thread] Returns the same object for an account during the life of the Storage.
   Rooms& rooms(const std::string& account);
 
-  // The file store's latest written and durable tickets.
-  const Commits& commits() const { return commits_; }
+  // [any thread] The outcomes of the file store's tickets.
+  const store::Commits& commits() const { return file_->commits(); }
   // [any thread] Registers `user` until remove() or end_thread().
   void add(StorageUser& user);
   // [any thread, not in a call of a StorageUser] Returns when no call of `user` runs any more; none follows.
@@ -129,8 +129,7 @@ class Storage final : public store::StoreListener {
   ServerBatches batches_;
   std::mutex rooms_mutex_;
   std::map<std::string, Rooms> rooms_;  // outlive the stores
-  Commits commits_;
-  std::mutex users_mutex_;  // guards the members below
+  std::mutex users_mutex_;              // guards the members below
   std::vector<StorageUser*> users_, expecting_;
   std::mutex telling_mutex_;  // guards `told_`; lock it before `users_mutex_`
   std::vector<StorageUser*> told_;

@@ -1,12 +1,9 @@
 #include "jetstream/api/commit_wait.h"
 
-#include <algorithm>
 #include <cerrno>
 
 namespace pipit::js {
 namespace {
-
-constexpr size_t kMaxFailureRanges = 64;
 
 Error stopped_error() { return {Errc::closed, 0, "JetStream", "the server is shutting down"}; }
 
@@ -20,54 +17,29 @@ bool CommitWait::wake() {
   return true;
 }
 
-void CommitWait::failed(const FailedTickets& tickets) {
-  // Storage also reports failures without tickets, which must not enter the history.
-  if (tickets.through == 0 || tickets.from > tickets.through) return;
-  {
-    const std::lock_guard lock(mutex_);
-    // Merging can make a very old ticket look failed, but never a failed one look committed.
-    if (failed_.size() == kMaxFailureRanges) {
-      failed_[1].from = std::min(failed_[0].from, failed_[1].from);
-      failed_.erase(failed_.begin());
-    }
-    failed_.push_back(tickets);
-  }
-  (void)wake();
-}
-
 void CommitWait::begin() {
   active_ = true;
   if (on_wait_) on_wait_();
 }
 
-const FailedTickets* CommitWait::find_failure(store::Ticket ticket, AckWhen when) const {
-  if (when == AckWhen::at_once) return nullptr;  // the ticket belongs to the memory store
-  for (const FailedTickets& each : failed_)
-    if (each.from <= ticket && ticket <= each.through) return &each;
-  return nullptr;
-}
-
 Result<void> CommitWait::wait(store::Ticket ticket, AckWhen when, store::Ticket through) {
   std::unique_lock lock(mutex_);
+  std::optional<Result<void>> result;
   changed_.wait(lock, [&] {
-    return stopped_ || find_failure(ticket, when) != nullptr ||
-           (is_over(ticket, when) &&
-            (is_over(through, when) || find_failure(through, when) != nullptr));
+    result = outcome(ticket, when);
+    return result && (!result->ok() || is_over(through, when));
   });
   active_ = false;
-  // A failed ticket is passed by later ones that did not fail, so failures come first.
-  if (const FailedTickets* const failure = find_failure(ticket, when)) return failure->error;
-  if (stopped_) return stopped_error();
-  return {};
+  return std::move(*result);
 }
 
 std::optional<Result<void>> CommitWait::outcome(store::Ticket ticket, AckWhen when) const {
-  const std::lock_guard lock(mutex_);
-  if (const FailedTickets* const failure = find_failure(ticket, when))
-    return Result<void>(failure->error);
+  const CommitOutcome known = commits_->outcome(ticket, when);
+  if (known == CommitOutcome::failed || known == CommitOutcome::unknown)
+    return Result<void>(commits_->error(ticket, ticket, when));
   if (stopped_) return Result<void>(stopped_error());
-  if (is_over(ticket, when)) return Result<void>();
-  return std::nullopt;
+  if (known == CommitOutcome::pending) return std::nullopt;
+  return Result<void>();
 }
 
 void CommitWait::watch() {

@@ -1,4 +1,4 @@
-// CommitWait: tells the API worker which tickets have committed or failed. The worker either blocks in wait(), or parks its request
+// CommitWait: lets the API worker wait for the outcomes in store::Commits. The worker either blocks in wait(), or parks its request
 // and calls watch(). One worker; the store's thread reports.
 #pragma once
 #include <atomic>
@@ -6,17 +6,17 @@
 #include <functional>
 #include <mutex>
 #include <optional>
-#include <vector>
+#include <utility>
 
 #include "jetstream/setup/stream_setup.h"
-#include "jetstream/stream/progress.h"
+#include "jetstream/store/commits.h"
 
 namespace pipit::js {
 
 class CommitWait {
  public:
   // [start] As Progress::share().
-  void share(const Commits& commits, std::function<void()> on_wait) {
+  void share(const store::Commits& commits, std::function<void()> on_wait = {}) {
     commits_ = &commits;
     on_wait_ = std::move(on_wait);
   }
@@ -24,15 +24,6 @@ class CommitWait {
   void on_progress(std::function<void()> resume) { resume_ = std::move(resume); }
   // [any thread] Reports progress. False: nobody waits for more.
   bool wake();
-  void written(store::Ticket through) {
-    own_.written = through;
-    (void)wake();
-  }
-  void durable(store::Ticket through) {
-    own_.durable = through;
-    (void)wake();
-  }
-  void failed(const FailedTickets& tickets);
 
   // [worker] Before the call whose ticket is waited for.
   void begin();
@@ -43,10 +34,9 @@ class CommitWait {
   // the same moment. Messages pause after that, so it is repeated once.
   Result<void> delete_and_wait(const std::function<Result<store::Ticket>()>& deletion,
                                AckWhen when);
-  // [any thread] True if wait() for this ticket would return at once.
+  // [any thread] True if the ticket is no longer pending. It may have failed.
   bool is_over(store::Ticket ticket, AckWhen when) const {
-    return when == AckWhen::at_once ||
-           (when == AckWhen::durable ? commits_->durable : commits_->written) >= ticket;
+    return !commits_->is_pending(ticket, when);
   }
   // [worker] What wait() would return for this ticket; nothing if it would block.
   std::optional<Result<void>> outcome(store::Ticket ticket, AckWhen when) const;
@@ -59,16 +49,12 @@ class CommitWait {
   void stop();
 
  private:
-  const FailedTickets* find_failure(store::Ticket ticket, AckWhen when) const;  // with the lock
-
-  Commits own_;
-  const Commits* commits_ = &own_;
+  const store::Commits* commits_ = &store::Commits::none();
   std::function<void()> on_wait_, resume_;
   std::atomic<bool> active_{false}, is_watched_{false};
-  mutable std::mutex mutex_;  // of what follows
+  std::atomic<bool> stopped_{false};
+  std::mutex mutex_;  // of `changed_`
   std::condition_variable changed_;
-  std::vector<FailedTickets> failed_;  // oldest first
-  bool stopped_ = false;
 };
 
 }  // namespace pipit::js

@@ -36,17 +36,19 @@ void Follower::tell(std::optional<ApiError> error) {
 }
 
 // Is nothing under way any more?
-bool Follower::settled(const Progress::News& news) {
+bool Follower::settled(const store::Commits& commits) {
   if (under_way_ == 0) return true;
-  const bool failed = std::ranges::any_of(news.failed, [this](const FailedTickets& each) {
-    return each.from <= under_way_ && under_way_ <= each.through;
-  });
-  if (failed) {
+  if (commits.is_pending(under_way_, stream_->ack_when)) return false;
+  const CommitOutcome outcome = commits.outcome(ticket_, stream_->ack_when);
+  if (outcome == CommitOutcome::pending) return false;
+  if (outcome != CommitOutcome::committed) {
     next_ = safe_next_;
-    if (remote_) begun_ = false;
+    // If the outcome is unknown, rewinding could copy the batch twice. Only the stream shows what it has.
+    if (remote_ || outcome == CommitOutcome::unknown) {
+      met_.reset();
+      begun_ = false;
+    }
     retry_at_ns_ = world_.clock.monotonic_ns() + kRetryNs;
-  } else if ((stream_->ack_when == AckWhen::durable ? news.durable : news.written) < under_way_) {
-    return false;
   }
   under_way_ = 0;
   return true;
@@ -82,15 +84,18 @@ bool Follower::rest() {
   return state && state.value().last_seq < next_;
 }
 
-bool Follower::step(const Progress::News& news) {
+bool Follower::step(const Progress& progress) {
   is_idle_ = false;
   // The store may have taken back the deletions of what was copied. A new beginning has the origin examine all of it again.
-  if (!news.failed.empty() && met_ && met_->config.retention != Retention::limits) {
+  const uint64_t failures = progress.failures();
+  if (std::exchange(failures_, failures) != failures && met_ &&
+      met_->config.retention != Retention::limits) {
     met_.reset();
     begun_ = false;
     retry_at_ns_ = world_.clock.monotonic_ns() + kRetryNs;
   }
-  if (!started_.load(std::memory_order_relaxed) || stopped_ || !settled(news)) return false;
+  if (!started_.load(std::memory_order_relaxed) || stopped_ || !settled(progress.commits()))
+    return false;
   // An import writes the positions after the messages, and its streams come one by one.
   if (!begun_ && world_.settings.is_importing()) return false;
   const int64_t now = world_.clock.monotonic_ns();
@@ -133,6 +138,7 @@ bool Follower::step(const Progress::News& news) {
   }
   taken(outcome);
   safe_next_ = next_;
+  ticket_ = outcome.ticket;
   under_way_ = outcome.through;
   const size_t left = copies.messages.size() - outcome.taken;
   if (outcome.taken > 0) copied_ = copies.messages[outcome.taken - 1].seq;

@@ -68,9 +68,8 @@ class Follower : public std::enable_shared_from_this<Follower> {
   // [any thread] Before, step() does nothing: whoever asked for the stream is to hear of it as it
   // was made.
   void start() { started_.store(true, std::memory_order_relaxed); }
-  // [Followers] One batch at most. `news`: what became of tickets since the last step. True: there
-  // may be more at once.
-  bool step(const Progress::News& news);
+  // [Followers] One batch at most. True: there may be more at once.
+  bool step(const Progress& progress);
   // [Followers, after step()] Makes need() answer by the present position. Returns the sequences for which the answer has
   // changed, if the origin keeps messages only until they are read.
   struct Passed {
@@ -132,7 +131,7 @@ class Follower : public std::enable_shared_from_this<Follower> {
     CopyOutcome outcome;
     bool done = false;
   };
-  bool settled(const Progress::News& news);
+  bool settled(const store::Commits& commits);
   bool step_remote();
   bool hand_over_remote(std::vector<store::StoredMessage>& messages);
   bool meet(const SetupRef& origin);
@@ -163,10 +162,12 @@ class Follower : public std::enable_shared_from_this<Follower> {
   uint64_t from_ = 0;                           // what it wants from here to `safe_next_` is copied
   uint64_t next_ = 0;                           // the first sequence of the origin to read
   uint64_t safe_next_ = 0;                      // the same, if what is under way fails
-  store::Ticket under_way_ = 0;
-  bool stopped_ = false;  // with the server
-  bool at_end_ = false;   // nothing was left when it was last read
-  uint64_t beyond_ = 0;   // else how much, at most
+  store::Ticket under_way_ = 0;                 // CopyOutcome::through of the uncommitted batch
+  store::Ticket ticket_ = 0;                    // its CopyOutcome::ticket
+  uint64_t failures_ = 0;                       // Progress::failures() at the latest step
+  bool stopped_ = false;                        // with the server
+  bool at_end_ = false;                         // nothing was left when it was last read
+  uint64_t beyond_ = 0;                         // else how much, at most
   int64_t retry_at_ns_ = 0;
   bool is_idle_ = false;  // the last step found nothing to copy
 

@@ -58,6 +58,7 @@ bool Follower::hand_over_remote(std::vector<store::StoredMessage>& messages) {
   }
   const CopyOutcome& outcome = work->outcome;
   taken(outcome);
+  ticket_ = outcome.ticket;
   under_way_ = outcome.through;
   auto& copies = work->copies.messages;
   const auto rest = copies.begin() + static_cast<ptrdiff_t>(outcome.taken);

@@ -180,10 +180,10 @@ bool Followers::step_all(const std::vector<Shared>& followers) {
     progress_.rest();
     return false;
   }
-  const Progress::News news = progress_.look();
+  progress_.watch();
   bool more = false;
   for (const Shared& follower : followers) {
-    more = follower->step(news) || more;
+    more = follower->step(progress_) || more;
     if (const auto passed = follower->publish_position()) examine(passed->origin, passed->range);
   }
   return more;

@@ -12,6 +12,7 @@
 #include "jetstream/config/stream_config.h"
 #include "jetstream/setup/consumer_list.h"
 #include "jetstream/setup/refused_publishes.h"
+#include "jetstream/store/commits.h"
 #include "jetstream/store/store.h"
 #include "protocol/subject_transform.h"
 #include "server/buffers/budget/memory_owner.h"
@@ -22,12 +23,8 @@ namespace store {
 class MemoryStore;
 }
 
-// When a publish may be acknowledged.
-enum class AckWhen : uint8_t {
-  durable,  // it is on the disk
-  written,  // persist_mode async, or a store that is synced by an interval
-  at_once,  // in memory
-};
+using store::AckWhen;
+using store::CommitOutcome;
 
 struct StreamSetup {
   StreamConfig config;

@@ -189,11 +189,9 @@ bool FileStore::take_turn() {
   lock.lock();
   const bool was_read_only = health_.is_read_only();
   if (failure) {
-    const Ticket from = (failure->poisons ? durable_ : written_) + 1, through = next_ticket_ - 1;
-    fail_all(*failure);
+    const Ticket from = fail_all(*failure);
     lock.unlock();
-    written_ = std::max(written_, through);
-    if (from <= through) listener_->failed(from, through, failure->error);
+    if (from <= written_) listener_->failed(from, written_, failure->error);
     if (was_read_only && failure->error.sys_errno == ENOSPC) listener_->writable_again();
     return true;
   }
@@ -226,9 +224,11 @@ bool FileStore::take_turn() {
   if (!log_.has_unsynced()) definitions_.release();
   if (was_read_only) listener_->writable_again();
   if (done.last_ticket > 0) written_ = done.last_ticket;
+  commits_.advance(AckWhen::written, written_);
   listener_->written(written_);
   if (!log_.has_unsynced() && durable_ != written_) {
     durable_ = written_;
+    commits_.advance(AckWhen::durable, durable_);
     listener_->durable(durable_);
   }
   return true;
@@ -370,7 +370,7 @@ void FileStore::forget(const std::vector<std::shared_ptr<Segment>>& segments) {
   std::erase_if(unindexed_, is_given_up);
 }
 
-void FileStore::fail_all(const WriteFailure& failure) {
+Ticket FileStore::fail_all(const WriteFailure& failure) {
   ++taken_back_;
   size_t refused_bytes = 0;
   if (failure.error.sys_errno == ENOSPC && !pending_.empty() && pending_.front().begins) {
@@ -400,6 +400,8 @@ void FileStore::fail_all(const WriteFailure& failure) {
   if (failure.half_begun) half_begun_ = true;
   must_roll_ = half_begun_ || state_.active().poisoned;
   waits_for_space_ = false;  // publishers have to learn of the failure
+  written_ = next_ticket_ - 1;
+  return commits_.fail(written_, failure.poisons, failure.error);
 }
 
 Ticket FileStore::ticket_of_total(const std::atomic<uint64_t>& of_owner) {
@@ -445,16 +447,15 @@ void FileStore::give_up(const std::vector<std::shared_ptr<Segment>>& segments) {
 bool FileStore::sync_if_due() {
   if (!log_.is_sync_due()) return false;
   if (auto synced = log_.sync(); !synced) {
-    {
-      const std::lock_guard lock(mutex_);
-      written_ = next_ticket_ - 1;  // also what was appended during the fsync fails
-      fail_all({synced.error(), true, false});
-    }
-    listener_->failed(durable_ + 1, written_, synced.error());
+    std::unique_lock lock(mutex_);
+    const Ticket from = fail_all({synced.error(), true, false});
+    lock.unlock();
+    listener_->failed(from, written_, synced.error());
     return true;
   }
   definitions_.release();
   durable_ = written_;
+  commits_.advance(AckWhen::durable, durable_);
   listener_->durable(durable_);
   return true;
 }

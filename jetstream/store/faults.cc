@@ -48,17 +48,12 @@ void FileStore::check_place() {
     return listener_->displaced(nullptr);
   }
   const Error& why = place.error();
-  const Ticket from = written_ + 1;
-  Ticket through = 0;
-  {
-    const std::lock_guard lock(mutex_);
-    through = next_ticket_ - 1;
-    fail_all({why, false, false});
-    health_.displace();
-  }
-  written_ = std::max(written_, through);
+  std::unique_lock lock(mutex_);
+  const Ticket from = fail_all({why, false, false});
+  health_.displace();
+  lock.unlock();
   listener_->displaced(&why);
-  if (from <= through) listener_->failed(from, through, why);
+  if (from <= written_) listener_->failed(from, written_, why);
 }
 
 // Rewrites a missing checkpoint, without which the next start would find no streams. Cleaners of

@@ -146,7 +146,7 @@ void FileStore::return_to(const Mark& mark, Batch& batch, Stream& stream) {
   batch.first_ticket = mark.first_ticket;
   batch.last_ticket = mark.last_ticket;
   next_ticket_ = mark.next_ticket;
-  stream.last_ticket = std::min(stream.last_ticket, next_ticket_ - 1);
+  stream.last_ticket = mark.stream_ticket;
   records_ = mark.records;
   const auto touched = state_.streams.find(stream.id);
   if (mark.touched == 0)
@@ -165,7 +165,8 @@ FileStore::Mark::Mark(const Batch& batch, const std::shared_ptr<Stream>& stream,
       last_seq(batch.last_seq),
       first_ticket(batch.first_ticket),
       last_ticket(batch.last_ticket),
-      next_ticket(next) {
+      next_ticket(next),
+      stream_ticket(stream->last_ticket) {
   if (const auto found = batch.touched.find(stream); found != batch.touched.end())
     touched = found->second;
 }

@@ -50,6 +50,7 @@
 #include <unordered_set>
 
 #include "jetstream/store/commit_counts.h"
+#include "jetstream/store/commits.h"
 #include "jetstream/store/compaction.h"
 #include "jetstream/store/definition_copies.h"
 #include "jetstream/store/disk_pressure.h"
@@ -252,6 +253,7 @@ class FileStore final : public Store {
 
   SubjectCounter& subject_counter() { return subject_counter_; }
   const CommitCounts& counts() const { return log_.counts(); }  // [any thread]
+  const Commits& commits() const { return commits_; }           // [any thread]
   // [any thread] Why messages cannot be stored now: the last write failed, or the disk still has no room for a message
   // that it refused lately. Smaller messages may be accepted meanwhile.
   std::optional<Error> fault();
@@ -288,7 +290,7 @@ class FileStore final : public Store {
     // If it begins the segment:
     bool begins = false;
     bool drops_spare = false;  // the store is idle, and returns what compression has freed
-    bool grows = false;  // segments are larger from this one on
+    bool grows = false;        // segments are larger from this one on
     std::string checkpoint;
     std::vector<std::shared_ptr<Segment>> given_up;  // segments that the checkpoint does not name
     uint32_t number_before = 0, records_before = 0;
@@ -303,7 +305,7 @@ class FileStore final : public Store {
     size_t undo, bytes;
     uint32_t count, last_stream, records;
     uint64_t last_seq, touched = 0;
-    Ticket first_ticket, last_ticket, next_ticket;
+    Ticket first_ticket, last_ticket, next_ticket, stream_ticket;
   };
 
   FileStore(Vfs& vfs, Clock& clock, StoreListener& listener, const FileStoreOptions& options);
@@ -408,7 +410,8 @@ class FileStore final : public Store {
   void commit(Batch& batch);
   void forget(const std::vector<std::shared_ptr<Segment>>& segments);
   void keep_bytes(Batch& batch);
-  void fail_all(const WriteFailure& failure);
+  // Rolls back all uncommitted writes, whose last ticket is then `written_`. Returns the first failed ticket.
+  Ticket fail_all(const WriteFailure& failure);
   bool cuts_segments();
   static bool is_roomy(const Segment& segment);
   void shrink(const Segment& segment);
@@ -562,6 +565,7 @@ class FileStore final : public Store {
   uint64_t wiped_through_ = 0;     // segments up to this id have nothing after their records
   bool may_have_damaged_files_ = true;
   Ticket written_ = 0, durable_ = 0;
+  Commits commits_;
 };
 
 }  // namespace pipit::js::store

@@ -253,6 +253,7 @@ Result<void> FileStore::recover() {
   // All of that is on the disk. Tickets begin with whoever is told of them.
   next_ticket_ = 1;
   written_ = durable_ = 0;
+  commits_.reset();
   for (const auto& [id, stream] : state_.streams) stream->last_ticket = 0;
   return {};
 }

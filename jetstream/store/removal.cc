@@ -45,7 +45,8 @@ Record removal_record(const Stream& stream, std::span<const SequenceRange> range
 Result<Receipt> FileStore::put_removals(Stream& stream, const std::vector<SequenceRange>& ranges,
                                         bool erase, uint64_t in_favour_of, Patience patience) {
   if (erase) messages_.clear();
-  Receipt receipt{0, next_ticket_ - 1, next_ticket_ - 1};
+  const Ticket latest = commits_.unless_failed(next_ticket_ - 1);
+  Receipt receipt{0, latest, latest};
   for (size_t at = 0; at < ranges.size(); at += kRangesPerRecord) {
     const size_t count = std::min(kRangesPerRecord, ranges.size() - at);
     std::vector<Erase> erases;
@@ -150,7 +151,7 @@ Result<Receipt> FileStore::purge_through(StreamId id, const SubjectFilter& filte
     auto stream = stream_of(id);
     if (!stream) return stream.take_error();
     if (stream.value()->last_seq < reached) return no_such_message();
-    receipt.ticket = receipt.through = next_ticket_ - 1;
+    receipt.ticket = receipt.through = commits_.unless_failed(next_ticket_ - 1);
     taken_back = taken_back_;
     through = std::min(last, stream.value()->last_seq);
     if (all && through == stream.value()->last_seq) matching = stream.value()->messages;

@@ -5,9 +5,9 @@
 // no protocol, and nothing of it is ever printed.
 //
 // Order.   Every call that changes something takes effect at once for later calls, in the order of
-//          the calls, and returns a ticket. Ticket 0 is safe already. Tickets rise. StoreListener
-//          says which tickets are safe: what is acknowledged before durable() has named its ticket
-//          may be lost by a power cut.
+//          the calls, and returns a ticket. Ticket 0 is safe already. Tickets rise. Commits (commits.h)
+//          records their outcomes, and StoreListener reports each change of that record. A power cut
+//          may lose a write whose ticket is not durable.
 // Reading. read(), next(), last() and what is like them, last_each(), first_since() and count() know
 //          only what is committed: what its stream's policy promises before an acknowledgement; what
 //          a limit or a call takes away stays until that is committed, too. Their callers take

@@ -84,7 +84,8 @@ void FileStore::is_trimmed(Stream& stream) {
 // refuse what is new, they take nothing that is there.
 Result<Receipt> FileStore::trim_all(Stream& stream) {
   const StreamSettings& limits = stream.settings;
-  Receipt receipt{0, next_ticket_ - 1, next_ticket_ - 1};
+  const Ticket latest = commits_.unless_failed(next_ticket_ - 1);
+  Receipt receipt{0, latest, latest};
   const bool keeps_subjects = limits.discard_new && limits.discard_new_per_subject;
   if (!keeps_subjects && limits.max_msgs_per_subject > 0) {
     const SubjectFilter all;

@@ -7,7 +7,6 @@
 //
 // Rejected: a callback of the store for each message, which allocates memory and crosses threads each time.
 #pragma once
-#include <span>
 #include <string>
 #include <string_view>
 #include <utility>
@@ -35,7 +34,8 @@ struct PendingAck {
 
   Stream* stream = nullptr;   // null: of Shard::when_settled(), and `seq` is its number
   store::Ticket ticket = 0;   // of the message
-  store::Ticket through = 0;  // and of what had to go because of it
+  store::Ticket through = 0;  // of the removals that it causes; awaited, but may fail
+  store::Ticket first = 0;    // the tickets from here to `ticket` must all commit; 0: only `ticket`
   uint64_t seq = 0;
   uint64_t bytes = 0;  // that the publish weighs
   uint32_t reply_size = 0, extra_size = 0;
@@ -98,13 +98,6 @@ class AckQueue {
   }
 
   size_t memory_bytes() const { return older_.memory_bytes() + newer_.memory_bytes(); }
-
-  // `visit` may change an entry, but not its sizes.
-  template <class Visit>
-  void for_each(const Visit& visit) {
-    for (PendingAck& ack : std::span(older_.entries).subspan(front_)) visit(ack);
-    for (PendingAck& ack : newer_.entries) visit(ack);
-  }
 
  private:
   struct List {

@@ -108,10 +108,8 @@ bool BacklogSweep::run(RecentMessages& recent, size_t consumers) {
     await(setup.store->state_now(setup.id).value_or(store::StreamState()).ticket);
   } else if (const store::Ticket ticket = std::max(round.purged, interest.last_ticket());
              round.has_removals && !std::exchange(round.is_committed, true)) {
-    // A ticket whose failure was already reported cannot be awaited.
-    const bool is_valid = ticket != 0 && round.failures == shard_.progress().failures();
-    await(is_valid ? ticket
-                   : setup.store->state_now(setup.id).value_or(store::StreamState()).ticket);
+    await(ticket != 0 ? ticket
+                      : setup.store->state_now(setup.id).value_or(store::StreamState()).ticket);
   } else {
     end_round();
   }
@@ -135,7 +133,8 @@ void BacklogSweep::begin_round(size_t consumers) {
 
 void BacklogSweep::end_round() {
   const std::unique_ptr<Round> round = std::exchange(running_, nullptr);
-  // After a failed write, the store may have taken back any of the removals.
+  // After a failed write, the store may have taken back any of the removals. That includes those of
+  // others, which the round has relied on without knowing their tickets.
   const bool is_undone =
       round->has_removals && (round->failures != shard_.progress().failures() || is_read_only());
   if (is_undone) next_round().interest.examine({1, UINT64_MAX});
@@ -174,7 +173,7 @@ void BacklogSweep::read(Interest::FarRead wanted) {
 
 void BacklogSweep::await(store::Ticket ticket) {
   ++running_->waits;
-  shard_.when_settled(stream_.setup().ack_when, ticket, [weak = weak_from_this()] {
+  shard_.when_settled(stream_.setup().ack_when, ticket, [weak = weak_from_this()](CommitOutcome) {
     if (const auto self = weak.lock()) self->end_wait();
   });
 }

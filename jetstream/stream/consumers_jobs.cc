@@ -74,17 +74,20 @@ bool Consumers::await_advisories(Consumer& consumer, const std::vector<uint64_t>
   const SetupRef target = advisory_stream(consumer);
   Homes& homes = shard_.job_streams()->homes;
   Shard& there = target ? homes.shard(homes.of(target->name())) : shard_;
+  // The advisories are plain publishes, so their tickets are not known here. Any failure may have undone them.
   const auto answer = [&homes, &there, home = shard_.home(), seqs,
                        who = std::weak_ptr(all_.at(consumer.name())),
-                       failures = there.progress().failures()] {
-    homes.post(home, [who, seqs, is_safe = there.progress().failures() == failures] {
+                       failures = there.progress().failures()](CommitOutcome outcome) {
+    const bool is_safe =
+        outcome == CommitOutcome::committed && there.progress().failures() == failures;
+    homes.post(home, [who, seqs, is_safe] {
       if (const Shared one = who.lock()) one->advised(seqs, is_safe);
     });
   };
   const auto wait = [&there, target, answer] {
     if (there.host() == nullptr) return;
     Stream* const same = target ? there.find_same(*target) : nullptr;
-    if (same == nullptr) return answer();
+    if (same == nullptr) return answer(CommitOutcome::committed);
     same->do_behind([&there, same, answer] {
       there.when_settled(same->setup().ack_when, same->under_way(), answer);
     });
@@ -132,12 +135,12 @@ void Consumers::send_letters(Consumer& consumer, store::Ticket ticket,
                              const LetterOrderRef& order) {
   const std::weak_ptr<Consumer> who = order->is_abandoned ? nullptr : all_.at(consumer.name());
   // A note is invalid if an earlier one has failed.
-  shard_.when_settled(AckWhen::durable, ticket,
-                      [&shard = shard_, origin = stream_.setup_ref(), who, order, ticket,
-                       failures = shard_.known_failures()] {
-                        if (ticket != 0 && shard.progress().failures() != failures) order->fail();
-                        carry_out(shard, origin, who, order);
-                      });
+  shard_.when_settled(
+      AckWhen::durable, shard_.notes_from(), ticket,
+      [&shard = shard_, origin = stream_.setup_ref(), who, order](CommitOutcome outcome) {
+        if (outcome != CommitOutcome::committed) order->fail();
+        carry_out(shard, origin, who, order);
+      });
 }
 
 }  // namespace pipit::js

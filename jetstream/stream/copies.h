@@ -19,7 +19,8 @@ struct Copies {
 
 struct CopyOutcome {
   size_t taken = 0;              // from the front; what was there already counts
-  store::Ticket through = 0;     // what was taken is safe when this is
+  store::Ticket ticket = 0;      // what was taken is stored once this has committed
+  store::Ticket through = 0;     // the same, or that of the removals that it causes
   uint64_t last_seq = 0;         // of a mirror, now
   bool moved = false;            // a mirror's last sequence is another one
   std::optional<Error> refused;  // why the next one was not taken

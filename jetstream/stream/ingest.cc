@@ -224,6 +224,8 @@ store::NewMessage new_message(const Publish& publish) {
 
 Verdict Ingest::check(const StreamSetup& setup, Publish& publish, uint64_t failures) {
   const StreamConfig& config = setup.config;
+  if (failures != skipped_at_) [[unlikely]]
+    forget_rolled_back(setup, failures);
   if (setup.transform && setup.transform->apply(publish.subject, publish.own_subject, random_))
     publish.subject = publish.own_subject;
   if (!publish.headers.empty()) read_headers(publish);
@@ -318,6 +320,13 @@ Verdict Ingest::check_schedules(const StreamSetup& setup, Publish& publish) {
   return {};
 }
 
+void Ingest::forget_rolled_back(const StreamSetup& setup, uint64_t failures) {
+  const auto state = setup.store->state_now(setup.id);
+  if (!state) return;
+  skipped_.forget_after(state.value().last_seq);
+  skipped_at_ = failures;
+}
+
 Verdict Ingest::find_duplicate(const StreamSetup& setup, const Publish& publish) {
   Verdict verdict;
   if (publish.id.empty()) return verdict;
@@ -338,7 +347,13 @@ Verdict Ingest::find_duplicate(const StreamSetup& setup, const Publish& publish)
     if (!found) return undecided(found.error());
     verdict.seq = found.value();
   }
-  if (verdict.seq > 0) verdict.kind = Verdict::Kind::duplicate;
+  if (verdict.seq == 0) return verdict;
+  const auto state = setup.store->state_now(setup.id);
+  if (!state) return undecided(state.error());
+  // Only this thread appends, so a rollback since the lookup shows in the last sequence.
+  if (state.value().last_seq < verdict.seq) return {};
+  verdict.kind = Verdict::Kind::duplicate;
+  verdict.ticket = state.value().ticket;
   return verdict;
 }
 
@@ -410,6 +425,8 @@ Verdict Ingest::check_counter(const StreamSetup& setup, Publish& publish, uint64
 Verdict Ingest::check_copy(const StreamSetup& setup, Publish& publish, Copy copy,
                            uint64_t failures) {
   const StreamConfig& config = setup.config;
+  if (failures != skipped_at_) [[unlikely]]
+    forget_rolled_back(setup, failures);
   if (setup.transform && setup.transform->apply(publish.subject, publish.own_subject, random_))
     publish.subject = publish.own_subject;
   if (config.sealed) return refused(JsErr::sealed);

@@ -78,6 +78,7 @@ struct Verdict {
   ApiError error;    // if it was refused
   bool is_undecided =
       false;  // it was refused because the store has failed to answer, and may pass later
+  store::Ticket ticket = 0;  // of a duplicate: the first one is stored once this has committed
 };
 
 class Ingest {
@@ -119,6 +120,7 @@ class Ingest {
   Verdict check_headers(const StreamSetup& setup, Publish& publish, uint64_t failures);
   Verdict check_counter(const StreamSetup& setup, Publish& publish, uint64_t failures);
   Verdict check_schedules(const StreamSetup& setup, Publish& publish);
+  void forget_rolled_back(const StreamSetup& setup, uint64_t failures);
   Verdict find_duplicate(const StreamSetup& setup, const Publish& publish);
   Result<uint64_t> find_stored_id(const StreamSetup& setup, const Publish& publish,
                                   int64_t since_ns);
@@ -129,6 +131,7 @@ class Ingest {
   TimeZones& zones_;
   StreamCounters counters_;
   SkippedIds skipped_;
+  uint64_t skipped_at_ = 0;               // `skipped_` is valid at that many failures
   uint64_t random_ = 0x9e3779b97f4a7c15;  // of {{random(n)}}
 
   // The last sequence when an id was first looked for. Earlier versions have stored ids without their senders.

@@ -173,6 +173,7 @@ void Stream::store_letters(const LetterOrderRef& order, const std::function<void
   const StreamConfig& config = setup_->config;
   const uint64_t failures = shard_.progress().failures();
   AckWhen when = setup_->ack_when;
+  const store::Ticket first_ticket = shard_.progress().commits().first_unfailed();
   store::Ticket ticket = 0;
   std::deque<Publish> publishes;
   std::vector<Grouped> group;
@@ -248,8 +249,8 @@ void Stream::store_letters(const LetterOrderRef& order, const std::function<void
   }
   for (LetterOrder::Item* const item : appended) item->letter = {};
   order->memory = {};
-  shard_.when_settled(when, ticket, [&shard = shard_, order, done, failures, when] {
-    if (when != AckWhen::at_once && shard.progress().failures() != failures) order->fail();
+  shard_.when_settled(when, first_ticket, ticket, [order, done](CommitOutcome outcome) {
+    if (outcome != CommitOutcome::committed) order->fail();
     done();
   });
 }

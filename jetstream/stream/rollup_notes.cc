@@ -122,6 +122,7 @@ void RollupNotes::open(const StreamSetup& setup) {
 }
 
 void RollupNotes::look_again(const StreamSetup& setup) {
+  ticket_ = 0;  // the next attempt waits for the stream's writes, and repeats the failed deletions
   if (!exist(setup)) return;
   unfinished_ = std::make_shared<Attempt>();
   plan(kKeepNotesNs);
@@ -138,11 +139,13 @@ void RollupNotes::tend(const SetupRef& setup, Instant now) {
   next_at_ = {};
   if (unfinished_ == nullptr) {
     // The deletions must commit first. Otherwise a power failure could lose them, but keep the
-    // removal of their notes.
+    // removal of their notes. After any failure, even a later one, a new note may have reused `through`.
     shard_.when_settled(
-        setup->ack_when, std::exchange(ticket_, 0),
-        [&shard = shard_, setup, through = latest(*setup), failures = shard_.known_failures()] {
-          if (through != 0 && shard.progress().failures() == failures)
+        setup->ack_when, ticket_,
+        [&shard = shard_, setup, through = latest(*setup),
+         failures = shard_.known_failures()](CommitOutcome outcome) {
+          if (through != 0 && outcome == CommitOutcome::committed &&
+              shard.progress().failures() == failures)
             (void)setup->store->remove(notes_of_rollups(*setup), {1, through}, false);
         });
     return;
@@ -159,8 +162,9 @@ void RollupNotes::tend(const SetupRef& setup, Instant now) {
   };
   // Reads see only committed messages, so wait for the commit first.
   const auto state = setup->store->state_now(setup->id);
-  shard_.when_settled(setup->ack_when, state ? state.value().ticket : 0,
-                      [&shard = shard_, finish] { shard.reader().read(shard.home(), finish); });
+  shard_.when_settled(
+      setup->ack_when, state ? state.value().ticket : 0,
+      [&shard = shard_, finish](CommitOutcome) { shard.reader().read(shard.home(), finish); });
 }
 
 }  // namespace pipit::js

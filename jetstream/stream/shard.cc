@@ -27,6 +27,12 @@ Shard::Shard(const Settings& settings, JsClock& clock, DirectReader& reader, Ser
 
 Shard::~Shard() = default;
 
+void Shard::share(const store::Commits& commits, std::function<void()> on_wait) {
+  progress_.share(commits, std::move(on_wait));
+  failures_ = failures_told_ = progress_.failures();
+  notes_from_ = commits.first_unfailed();
+}
+
 bool Shard::open(SetupRef setup, const RestoredConsumers* restored) {
   if (host_ == nullptr) return false;
   auto stream = std::make_unique<Stream>(*this, std::move(setup));
@@ -64,16 +70,18 @@ void Shard::wait(AckWhen when, const PendingAck& ack, const AckTexts& texts) {
   (when == AckWhen::written ? written_ : durable_).push(ack, texts);
 }
 
-void Shard::when_settled(AckWhen when, store::Ticket ticket, std::function<void()> then) {
-  if (when == AckWhen::at_once || ticket == 0) return then();
+void Shard::when_settled(AckWhen when, store::Ticket first, store::Ticket last, Settled then) {
+  if (when == AckWhen::at_once || last == 0) return then(CommitOutcome::committed);
   PendingAck ack;
-  ack.ticket = ack.through = ticket;
+  ack.first = first;
+  ack.ticket = ack.through = last;
   ack.seq = ++last_task_;
   tasks_.emplace(ack.seq, std::move(then));
   wait(when, ack, {});
 }
 
 void Shard::tell_failures() {
+  if (is_releasing_) return;  // a reply has caused a publish
   const uint64_t failures = progress_.failures();
   if (std::exchange(failures_told_, failures) != failures) settle();
 }
@@ -141,8 +149,10 @@ void Shard::tend() {
     return set_alarm();
   const Instant now = clock_.now();
   follow_clock();
-  if (std::exchange(failures_, failures) != failures)
+  if (std::exchange(failures_, failures) != failures) {
+    notes_from_ = progress_.commits().first_unfailed();
     for (const auto& [name, stream] : streams_) stream->store_failed(now + kTendAgainNs);
+  }
   // Who wants to go on at once does so in the next turn.
   std::vector<Stream*> due;
   while (Stream* const stream = timers_.pop_due(now.ns())) {
@@ -160,41 +170,29 @@ void Shard::settle() {
     return;
   }
   waits_ = true;
-  const Progress::News news = progress_.look();
-  for (const FailedTickets& each : news.failed) {
-    if (each.from > each.through) continue;
-    // Merging can make a very old ticket look failed, but never a failed one look committed.
-    if (constexpr size_t kMaxRanges = 64; failed_.size() == kMaxRanges) {
-      failed_[1].from = std::min(failed_[0].from, failed_[1].from);
-      failed_.erase(failed_.begin());
-    }
-    failed_.push_back(each);
-  }
-  release(durable_, news.durable, failed_);
-  release(written_, news.written, failed_);
+  progress_.watch();
+  is_releasing_ = true;
+  release(durable_, AckWhen::durable);
+  release(written_, AckWhen::written);
+  is_releasing_ = false;
 }
 
-// A failed ticket is passed by later ones that did not fail, so failures come first.
-void Shard::release(AckQueue& queue, store::Ticket through,
-                    const std::vector<FailedTickets>& failed) {
-  const auto failure = [&](store::Ticket ticket) {
-    return std::find_if(failed.begin(), failed.end(), [&](const FailedTickets& each) {
-      return each.from <= ticket && ticket <= each.through;
-    });
-  };
-  while (!queue.empty()) {
+void Shard::release(AckQueue& queue, AckWhen when) {
+  const store::Commits& commits = progress_.commits();
+  for (; !queue.empty(); queue.pop()) {
     const PendingAck& ack = queue.front();
-    const auto found = failure(ack.ticket);
-    // If only the removal of older messages has failed, the message itself is stored.
-    const store::Ticket last = failure(ack.through) == failed.end() ? ack.through : ack.ticket;
-    if (found == failed.end() && last > through) break;
+    const store::Ticket first = ack.first != 0 ? ack.first : ack.ticket;
+    const CommitOutcome outcome = commits.outcome(first, ack.ticket, when);
+    const bool is_stored = outcome == CommitOutcome::committed;
+    if (outcome == CommitOutcome::pending ||
+        (is_stored && ack.through != ack.ticket && commits.is_pending(ack.through, when)))
+      break;
     if (ack.stream == nullptr) [[unlikely]]
-      tasks_.extract(ack.seq).mapped()();
-    else if (found != failed.end())
-      ack.stream->failed(ack, queue.texts(), found->error);
-    else
+      tasks_.extract(ack.seq).mapped()(outcome);
+    else if (is_stored)
       ack.stream->stored(ack, queue.texts());
-    queue.pop();
+    else
+      ack.stream->failed(ack, queue.texts(), commits.error(first, ack.ticket, when));
   }
 }
 

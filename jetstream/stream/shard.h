@@ -67,15 +67,24 @@ class Shard final : public Guest {
   // Null also if another stream has that name by now.
   Stream* find_same(const StreamSetup& setup);
 
+  // Before its first turn: as Progress::share().
+  void share(const store::Commits& commits, std::function<void()> on_wait = {});
   // [store thread] For what was appended to the store on disk.
   Progress& progress() { return progress_; }
 
   // For Stream: an append that waits.
   void wait(AckWhen when, const PendingAck& ack, const AckTexts& texts);
-  // Calls `then` when the ticket is safe or has failed, which progress().failures() tells apart. At once for the ticket 0.
-  void when_settled(AckWhen when, store::Ticket ticket, std::function<void()> then);
+  // Calls `then` with the outcome of the tickets [first, last] once it is not pending, after the replies that are already
+  // queued. At once if `last` is 0.
+  using Settled = std::function<void(CommitOutcome)>;
+  void when_settled(AckWhen when, store::Ticket first, store::Ticket last, Settled then);
+  void when_settled(AckWhen when, store::Ticket ticket, Settled then) {
+    when_settled(when, ticket, ticket, std::move(then));
+  }
   // The failures of the store that consumers know of, and have written their whole states for.
   uint64_t known_failures() const { return failures_; }
+  // The first ticket after those failures. A consumer's note builds on its earlier notes from here on.
+  store::Ticket notes_from() const { return notes_from_; }
   // For Stream: sends the error replies for all writes that have failed so far, before the stream accepts
   // the next message.
   void tell_failures();
@@ -124,7 +133,7 @@ class Shard final : public Guest {
  private:
   void write_out();
   void settle();
-  void release(AckQueue& queue, store::Ticket through, const std::vector<FailedTickets>& failed);
+  void release(AckQueue& queue, AckWhen when);
   void bury();
   void tend();
   void follow_clock();
@@ -145,13 +154,13 @@ class Shard final : public Guest {
   AckQueue durable_, written_;
   MemoryTally waiting_memory_;  // of batches and acknowledgements
   Progress progress_;
-  std::vector<FailedTickets> failed_;  // oldest first
-  bool waits_ = false;
+  bool waits_ = false, is_releasing_ = false;
   TimerQueue<Stream> timers_;  // for tend()
   std::vector<Stream*> to_deliver_;
   int64_t alarm_ns_ = 0;   // what the host was asked to wake at; 0: not
   uint64_t failures_ = 0;  // that streams know of
   uint64_t failures_told_ = 0;
+  store::Ticket notes_from_ = 1;
   uint64_t clock_steps_ = clock_.system_steps();  // that streams know of
   store::Store* to_write_ = nullptr;              // there is one that writes
   std::atomic<int> deferring_{0};
@@ -161,7 +170,7 @@ class Shard final : public Guest {
   AskFollowers followers_;
   StreamWaiters waiters_;
   JobStreams* job_streams_ = nullptr;
-  std::map<uint64_t, std::function<void()>> tasks_;  // of when_settled()
+  std::map<uint64_t, Settled> tasks_;  // of when_settled()
   uint64_t last_task_ = 0;
 };
 

@@ -32,6 +32,11 @@ class SkippedIds {
     if (order_.empty() || order_.front().ts_ns <= now_ns) return;
     for (Each& each : order_) each.ts_ns = std::min(each.ts_ns, now_ns);
   }
+  // After a rollback: forgets the ids whose sequences are above `last_seq`.
+  void forget_after(uint64_t last_seq) {
+    for (; !order_.empty() && seqs_[order_.back().id] > last_seq; order_.pop_back())
+      seqs_.erase(order_.back().id);
+  }
   void add(std::string_view id, uint64_t seq, int64_t ts_ns) {
     if (order_.size() >= kMost || (!order_.empty() && !charge_.owner()->may_grow(kBytesOfId)))
       forget_oldest();

@@ -199,10 +199,9 @@ Schedules::Sent Stream::append(Publish& publish) {
     return verdict.is_undecided ? Schedules::Sent::later : Schedules::Sent::refused;
   }
   if (verdict.kind == Verdict::Kind::duplicate) {
-    // The first one may still be under way; what was appended last is not safe before it.
     publish.extra = PubAckWriter::kDuplicate;
     if (publish.offers_batches) publish.extra += batch_offer_for(publish.reply);
-    wait(publish, {verdict.seq, last_ticket_, last_ticket_}, {});
+    wait(publish, {verdict.seq, verdict.ticket, verdict.ticket}, {});
     return Schedules::Sent::refused;
   }
   // Skipping a sequence would cost an fsync.
@@ -413,7 +412,6 @@ void Stream::look_again(Instant at) {
 }
 
 void Stream::store_failed(Instant at) {
-  last_ticket_ = 0;  // it may never be committed, and a duplicate would wait for it
   look_again(at);
   consumers_.look_again();
   rollup_notes_.look_again(*setup_);
@@ -484,6 +482,7 @@ void Stream::answer_when_safe(store::Ticket ticket, std::string_view reply) {
   if (ticket == 0) return answers_.send(reply, {});
   PendingAck ack;
   ack.ticket = ack.through = ticket;
+  ack.first = shard_.notes_from();
   ack.kind = PendingAck::Kind::consumer;
   AckTexts texts;
   texts.reply = reply;

@@ -62,7 +62,7 @@ CopyOutcome Stream::mirror(const Copies& copies) {
       failed(skipped.error());
       return outcome;
     }
-    outcome.through = last_ticket_ = skipped.value().ticket;
+    outcome.ticket = outcome.through = last_ticket_ = skipped.value().ticket;
     outcome.last_seq = copies.skip_to;
   }
   const uint64_t failures = shard_.progress().failures();
@@ -90,6 +90,7 @@ CopyOutcome Stream::mirror(const Copies& copies) {
     store::Receipt receipt = appended.value();
     follow_up(publish, receipt);
     if (setup_->republish && kept) wait_and_republish(publish, receipt, place);
+    outcome.ticket = receipt.ticket;
     outcome.through = last_ticket_;
     outcome.last_seq = message.seq;
     ++outcome.taken;
@@ -122,6 +123,7 @@ CopyOutcome Stream::source(const Copies& copies) {
                          return other.publish->id == publish.id;
                        });
     if (verdict.kind == Verdict::Kind::duplicate || twice) {
+      outcome.ticket = outcome.through = std::max(outcome.ticket, verdict.ticket);
       publishes.pop_back();
       ++through;
       continue;
@@ -205,6 +207,7 @@ void Stream::append_group(std::vector<Grouped>& group, uint64_t failures, CopyOu
         *each.publish, receipt,
         {receipt.seq, in_group ? first + (last & ~Grouped::kInGroup) : last, each.publish->ts_ns});
   }
+  outcome.ticket = receipt.ticket;
   outcome.through = last_ticket_;
 }
 

@@ -32,7 +32,8 @@ void Stream::continue_rollup(const Error* fault) {
     rollup_->fault = *fault;
     return resume_soon();
   }
-  const auto resume = [this, life = std::weak_ptr<LongRollup>(rollup_)] {
+  // The message is committed. RollupNotes repeats its deletions if they fail.
+  const auto resume = [this, life = std::weak_ptr<LongRollup>(rollup_)](CommitOutcome) {
     if (!life.expired()) resume_soon();
   };
   const auto await_commit = [this, life = std::weak_ptr<LongRollup>(rollup_),

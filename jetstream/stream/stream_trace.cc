@@ -113,7 +113,7 @@ Receiver::Outcome Stream::foresee(const HostMessage& message, bool answers) {
   } else if (verdict.kind == Verdict::Kind::duplicate) {
     outcome.error = "msgid is duplicate";
     publish.extra = PubAckWriter::kDuplicate;
-    if (!publish.reply.empty()) wait(publish, {verdict.seq, last_ticket_, last_ticket_}, {});
+    if (!publish.reply.empty()) wait(publish, {verdict.seq, verdict.ticket, verdict.ticket}, {});
   } else if (const auto full = find_full(publish)) {
     outcome.error = traced_text(api_error(*full), publish.asks);
     answers_.send(publish.reply, answers_.acks().error(api_error(*full)));

@@ -56,10 +56,9 @@ TEST_CASE("only entries that wait are visited, oldest first, and an empty queue 
   queue.pop();
   push(5);
   std::vector<uint64_t> seen;
-  queue.for_each([&seen](PendingAck& ack) { seen.push_back(ack.through = ack.seq); });
-  CHECK(seen == std::vector<uint64_t>{3, 4, 5});
   CHECK(queue.memory_bytes() >= 3 * sizeof(PendingAck));
-  for (; !queue.empty(); queue.pop()) CHECK(queue.front().through == queue.front().seq);
+  for (; !queue.empty(); queue.pop()) seen.push_back(queue.front().seq);
+  CHECK(seen == std::vector<uint64_t>{3, 4, 5});
   CHECK(queue.memory_bytes() == 0);
 }
 

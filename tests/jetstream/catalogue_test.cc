@@ -62,6 +62,7 @@ struct Server final : store::StoreListener {
   std::unique_ptr<store::FileStore> files;
   store::MemoryStore memory{clock};
   std::unique_ptr<Stores> stores;
+  store::Commits api_commits;
   CommitWait commits;
   std::unique_ptr<Catalogue> catalogue;
   std::unique_ptr<Followers> followers;
@@ -83,6 +84,8 @@ struct Server final : store::StoreListener {
     auto opened = store::FileStore::open(disk.vfs, clock, *this, options);
     REQUIRE(opened.ok());
     files = std::move(opened).value();
+    shard.share(files->commits());
+    commits.share(api_commits);
     stores = std::make_unique<Stores>(*files, memory);
     catalogue = std::make_unique<Catalogue>(settings, *stores, commits, homes);
     followers = std::make_unique<Followers>(FollowerWorld{
@@ -93,9 +96,9 @@ struct Server final : store::StoreListener {
     settle();
     (void)files->close();
   }
-  void written(store::Ticket through) override { (void)shard.progress().written(through); }
-  void durable(store::Ticket through) override { (void)shard.progress().durable(through); }
-  void failed(store::Ticket, store::Ticket, const Error&) override {}
+  void written(store::Ticket /*through*/) override {}
+  void durable(store::Ticket /*through*/) override {}
+  void failed(store::Ticket /*from*/, store::Ticket /*through*/, const Error& /*error*/) override {}
   void lost(store::StreamId, store::SequenceRange) override {}
 
   void settle() {
@@ -176,7 +179,7 @@ TEST_CASE("a stream that cannot be opened is set aside, and the others are there
 
 // The answer to a request.
 std::string ask(Server& server, const std::string& endpoint, const std::string& body = "") {
-  server.commits.written(UINT64_MAX);  // nobody has to wait for the disk
+  server.api_commits.advance(AckWhen::written, UINT64_MAX);  // nobody has to wait for the disk
   ConsumerApi consumers(server.settings, server.commits, server.homes, server.clock);
   Api api(server.settings, *server.catalogue, consumers, server.commits, server.clock);
   ApiRequest request;

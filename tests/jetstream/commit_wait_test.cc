@@ -11,40 +11,51 @@ namespace {
 
 const Error kFailed{Errc::io, EIO, "store", "it failed"};
 
-TEST_CASE("a change is safe although what it deletes failed") {
+struct Fixture {
+  store::Commits record;
   CommitWait commits;
+
+  Fixture() { commits.share(record); }
+  void sync(store::Ticket through) {
+    record.advance(AckWhen::written, through);
+    record.advance(AckWhen::durable, through);
+  }
+};
+
+TEST_CASE_FIXTURE(Fixture, "a change is safe although what it deletes failed") {
   commits.begin();
-  commits.durable(5);
-  commits.failed({6, 7, kFailed});
+  sync(5);
+  record.fail(7, false, kFailed);
   CHECK(commits.wait(5, AckWhen::durable, 7).ok());
 }
 
-TEST_CASE("a change that failed is an error although later deletions did not fail") {
-  CommitWait commits;
+TEST_CASE_FIXTURE(Fixture,
+                  "a change that failed is an error although later deletions did not fail") {
   commits.begin();
-  commits.failed({5, 5, kFailed});
-  commits.durable(7);
+  sync(4);
+  record.fail(5, false, kFailed);
+  sync(7);
   CHECK(commits.wait(5, AckWhen::durable, 7).error().sys_errno == EIO);
 }
 
-TEST_CASE("a change is waited for as it was promised: written, or durable") {
-  CommitWait commits;
+TEST_CASE_FIXTURE(Fixture, "a change is waited for as it was promised: written, or durable") {
   commits.begin();
-  commits.written(7);
+  record.advance(AckWhen::written, 7);
   CHECK(commits.wait(5, AckWhen::written, 7).ok());
   commits.begin();
   commits.stop();
   CHECK(commits.wait(5, AckWhen::durable, 7).error().code == Errc::closed);
 }
 
-TEST_CASE(
+TEST_CASE_FIXTURE(
+    Fixture,
     "a failed ticket stays failed after many later failures, and a pending one has no outcome") {
-  CommitWait commits;
   for (store::Ticket ticket = 10; ticket < 1000; ticket += 2) {
-    commits.failed({ticket, ticket, kFailed});
-    commits.failed({1, 0, kFailed});
+    sync(ticket - 1);
+    record.fail(ticket, false, kFailed);
+    record.fail(ticket, false, kFailed);  // a failure without tickets
   }
-  commits.durable(1000);
+  sync(1000);
   CHECK(commits.wait(9, AckWhen::durable).ok());
   CHECK(!commits.wait(10, AckWhen::durable).ok());
   CHECK(commits.wait(997, AckWhen::durable).ok());

@@ -72,6 +72,7 @@ struct Process : store::StoreListener {
     auto opened = store::FileStore::open(vfs, clock, *this, {});
     REQUIRE(opened.ok());
     files = std::move(opened).value();
+    shard.share(files->commits());
     internal = std::make_unique<InternalStreams>(*files);
     setup->config.name = "S";
     setup->config.max_msg_size = -1;
@@ -83,11 +84,9 @@ struct Process : store::StoreListener {
     if (setup->id == 0) REQUIRE(files->create_stream("S", {.config = "{}"}, 1, setup->id).ok());
     REQUIRE(shard.open(setup));
   }
-  void written(store::Ticket through) override { shard.progress().written(through); }
-  void durable(store::Ticket through) override { shard.progress().durable(through); }
-  void failed(store::Ticket from, store::Ticket through, const Error& error) override {
-    shard.progress().failed({from, through, error});
-  }
+  void written(store::Ticket /*through*/) override {}
+  void durable(store::Ticket /*through*/) override {}
+  void failed(store::Ticket /*from*/, store::Ticket /*through*/, const Error& /*error*/) override {}
   void lost(store::StreamId, store::SequenceRange) override {}
 
   // Turns of the reactor until nothing waits for the disk.

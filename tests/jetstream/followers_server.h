@@ -31,20 +31,9 @@ struct NoHost final : Host {
 };
 
 struct Listener final : store::StoreListener {
-  Progress own;
-  Progress *followers = &own, *shard = nullptr;
-  void written(store::Ticket through) override {
-    followers->written(through);
-    shard->written(through);
-  }
-  void durable(store::Ticket through) override {
-    followers->durable(through);
-    shard->durable(through);
-  }
-  void failed(store::Ticket from, store::Ticket through, const Error& error) override {
-    followers->failed({from, through, error});
-    shard->failed({from, through, error});
-  }
+  void written(store::Ticket /*through*/) override {}
+  void durable(store::Ticket /*through*/) override {}
+  void failed(store::Ticket /*from*/, store::Ticket /*through*/, const Error& /*error*/) override {}
   void lost(store::StreamId, store::SequenceRange) override {}
 };
 
@@ -76,12 +65,12 @@ struct Server {
       task();
       return true;
     });
-    listener.shard = &shard.progress();
     store::FileStoreOptions options;
     options.segment_bytes = 64u << 10;
     auto opened = store::FileStore::open(vfs, clock, listener, options);
     REQUIRE(opened.ok());
     files = std::move(opened).value();
+    shard.share(files->commits());
     internal = std::make_unique<InternalStreams>(*files);
     world.note_every = 7;
   }
@@ -124,8 +113,7 @@ struct Server {
     }
   }
   void step() {
-    const Progress::News news = listener.own.look();
-    for (const auto& follower : followers) follower->step(news);
+    for (const auto& follower : followers) follower->step(shard.progress());
   }
   // Until nothing is left to do; time goes on, so that what is tried again is.
   void finish(sim::SimClock& system) {

@@ -382,16 +382,13 @@ struct Thread {
   Followers followers{server.world};
 
   Thread(Server& of, const std::string& stream) : server(of) {
-    server.listener.followers = &followers.progress();
+    followers.progress().share(server.files->commits());
     server.shard.ask_followers(std::bind_front(&Followers::need, &followers));
     followers.set(server.streams.at(stream));
     followers.begin(*server.streams.at(stream));
     turn();
   }
-  ~Thread() {
-    server.listener.followers = &server.listener.own;
-    server.shard.ask_followers({});
-  }
+  ~Thread() { server.shard.ask_followers({}); }
   void turn() {
     for (int i = 0; i < 5; ++i) {
       followers.turn();

@@ -151,6 +151,7 @@ class Server final : store::StoreListener {
     auto opened = store::FileStore::open(vfs, clock_, *this, options);
     REQUIRE(opened.ok());
     files = std::move(opened).value();
+    for (const auto& shard : shards_) shard->share(files->commits());
     store_ = std::make_unique<FaultyStore>(*files, plan.planted);
     internal_ = std::make_unique<InternalStreams>(*files);
     queue = define(plan.queue, plan.queue_ns);
@@ -260,15 +261,9 @@ class Server final : store::StoreListener {
     others_.put(setup);
     return setup;
   }
-  void written(store::Ticket through) override {
-    for (const auto& shard : shards_) shard->progress().written(through);
-  }
-  void durable(store::Ticket through) override {
-    for (const auto& shard : shards_) shard->progress().durable(through);
-  }
-  void failed(store::Ticket from, store::Ticket through, const Error& error) override {
-    for (const auto& shard : shards_) shard->progress().failed({from, through, error});
-  }
+  void written(store::Ticket /*through*/) override {}
+  void durable(store::Ticket /*through*/) override {}
+  void failed(store::Ticket /*from*/, store::Ticket /*through*/, const Error& /*error*/) override {}
   void lost(store::StreamId, store::SequenceRange) override {}
 
   const bool sync_always_;

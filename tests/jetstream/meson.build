@@ -48,6 +48,7 @@ if not only_threads
     'batch_checks_test.cc',
     'catalogue_test.cc',
     'commit_wait_test.cc',
+    'commits_test.cc',
     'consumer_events_test.cc',
     'consumers_test.cc',
     'counter_test.cc',

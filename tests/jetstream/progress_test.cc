@@ -9,29 +9,25 @@ using namespace pipit::js;
 
 TEST_CASE("a reader that waits is woken once, one that rests is not") {
   Progress progress;
-  CHECK(!progress.durable(1));
-  CHECK(progress.look().durable == 1);
-  CHECK(progress.durable(2));
-  CHECK(!progress.durable(3));
-  CHECK(progress.look().durable == 3);
+  CHECK(!progress.wakes());
+  progress.watch();
+  CHECK(progress.wakes());
+  CHECK(!progress.wakes());
+  progress.watch();
   progress.rest();
-  CHECK(!progress.written(4));
-  CHECK(progress.look().written == 4);
+  CHECK(!progress.wakes());
 }
 
-TEST_CASE("failures are told once, and counted for ever") {
+TEST_CASE("failures are counted with and without tickets") {
+  store::Commits commits;
   Progress progress;
+  progress.share(commits);
   CHECK(progress.failures() == 0);
-  progress.failed({5, 7, {}});
-  progress.durable(9);
+  commits.fail(7, false, {});
+  commits.advance(store::AckWhen::written, 9);
   CHECK(progress.failures() == 1);
-  const Progress::News news = progress.look();
-  CHECK(news.durable == 9);
-  REQUIRE(news.failed.size() == 1);
-  CHECK(news.failed[0].from == 5);
-  CHECK(news.failed[0].through == 7);
-  CHECK(progress.look().failed.empty());
-  CHECK(progress.failures() == 1);
+  progress.count_lost_writes();
+  CHECK(progress.failures() == 2);
 }
 
 }  // namespace progress_test

@@ -47,6 +47,7 @@ struct Process : store::StoreListener {
     auto opened = store::FileStore::open(vfs, clock, *this, options);
     REQUIRE(opened.ok());
     files = std::move(opened).value();
+    shard.share(files->commits());
     internal = std::make_unique<InternalStreams>(*files);
     setup->config.name = "S";
     setup->config.max_msg_size = -1;
@@ -60,11 +61,9 @@ struct Process : store::StoreListener {
     REQUIRE(Schedules::open(*setup).ok());
     REQUIRE(shard.open(setup));
   }
-  void written(store::Ticket through) override { shard.progress().written(through); }
-  void durable(store::Ticket through) override { shard.progress().durable(through); }
-  void failed(store::Ticket from, store::Ticket through, const Error& error) override {
-    shard.progress().failed({from, through, error});
-  }
+  void written(store::Ticket /*through*/) override {}
+  void durable(store::Ticket /*through*/) override {}
+  void failed(store::Ticket /*from*/, store::Ticket /*through*/, const Error& /*error*/) override {}
   void lost(store::StreamId, store::SequenceRange) override {}
 
   void turn() {

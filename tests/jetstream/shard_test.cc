@@ -52,17 +52,15 @@ struct Fixture : store::StoreListener {
     auto opened = store::FileStore::open(vfs, clock, *this, {});
     REQUIRE(opened.ok());
     files = std::move(opened).value();
+    shard.share(files->commits());
     setup->config.name = "S";
     setup->config.max_msg_size = -1;
     setup->store = files.get();
     REQUIRE(files->create_stream("S", {}, 1, setup->id).ok());
   }
-  void written(store::Ticket through) override { woken |= shard.progress().written(through); }
-  void durable(store::Ticket through) override { woken |= shard.progress().durable(through); }
-  void failed(store::Ticket from, store::Ticket through, const Error& error) override {
-    shard.progress().failed({from, through, error});
-    woken = true;
-  }
+  void written(store::Ticket) override { woken |= shard.progress().wakes(); }
+  void durable(store::Ticket) override { woken |= shard.progress().wakes(); }
+  void failed(store::Ticket, store::Ticket, const Error&) override { woken = true; }
   void lost(store::StreamId, store::SequenceRange) override {}
 
   // A turn of the reactor, what the store makes of it, and the turn for which that wakes it.

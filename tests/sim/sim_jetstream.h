@@ -207,6 +207,9 @@ class SimJetStream final : js::store::StoreListener, js::Host {
         js::FollowerWorld{[this](std::string_view name) { return catalogue_->find(name); }, homes_,
                           clock_, settings_});
     catalogue_->tell(*followers_);
+    commits_.share(files_->commits());
+    shard_.share(files_->commits());
+    followers_->progress().share(files_->commits());
     shard_.use(catalogue_->job_streams());
     shard_.ask_followers(
         [this](const js::StreamSetup& setup, uint64_t seq, std::string_view subject) {
@@ -244,21 +247,10 @@ class SimJetStream final : js::store::StoreListener, js::Host {
     return has_run;
   }
 
-  void written(js::store::Ticket through) override {
-    commits_.written(through);
-    (void)shard_.progress().written(through);
-    (void)followers_->progress().written(through);
-  }
-  void durable(js::store::Ticket through) override {
-    commits_.durable(through);
-    (void)shard_.progress().durable(through);
-    (void)followers_->progress().durable(through);
-  }
-  void failed(js::store::Ticket from, js::store::Ticket through, const Error& error) override {
-    commits_.failed({from, through, error});
-    shard_.progress().failed({from, through, error});
-    followers_->progress().failed({from, through, error});
-  }
+  void written(js::store::Ticket /*through*/) override {}
+  void durable(js::store::Ticket /*through*/) override {}
+  void failed(js::store::Ticket /*from*/, js::store::Ticket /*through*/,
+              const Error& /*error*/) override {}
   void lost(js::store::StreamId /*stream*/, js::store::SequenceRange /*range*/) override {}
 
   void publish(const js::HostMessage& message) override {

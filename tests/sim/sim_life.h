@@ -61,6 +61,7 @@ struct Life final : store::StoreListener {
     auto opened = store::FileStore::open(vfs, clock, *this, options);
     if (!opened) return "open: " + opened.error().text;
     files = std::move(opened).value();
+    shard.share(files->commits());
     internal = std::make_unique<InternalStreams>(*files);
     setup->config.name = "S";
     setup->config.subjects = {"a", "b"};
@@ -73,11 +74,9 @@ struct Life final : store::StoreListener {
     if (setup->id == 0 && !files->create_stream("S", limits, 1, setup->id)) return "off";
     return shard.open(setup) ? std::string() : "the stream does not open";
   }
-  void written(store::Ticket through) override { shard.progress().written(through); }
-  void durable(store::Ticket through) override { shard.progress().durable(through); }
-  void failed(store::Ticket from, store::Ticket through, const Error& error) override {
-    shard.progress().failed({from, through, error});
-  }
+  void written(store::Ticket /*through*/) override {}
+  void durable(store::Ticket /*through*/) override {}
+  void failed(store::Ticket /*from*/, store::Ticket /*through*/, const Error& /*error*/) override {}
   void lost(store::StreamId, store::SequenceRange) override {}
 
   // Turns of the reactor, the disk and the reader until nothing waits for another.
