@@ -44,9 +44,25 @@ void Stream::store_fast(Publish& publish, FastBatch& batch, const FastReply& sai
   }
   const Verdict verdict = ingest_.check(*setup_, publish, failures);
   if (verdict.kind == Verdict::Kind::refused) return refuse_fast(batch, said, reply, verdict.error);
+  const auto await_commit = [&](const store::Receipt& receipt, const FastAnswers& answers,
+                                AckTexts texts) {
+    PendingAck ack = pending_ack(publish, receipt);
+    ack.kind = PendingAck::Kind::batched;
+    ack.batch_seq = said.seq;
+    std::string text;
+    for (const FastAnswer& each : answers) {
+      ack.ends_batch = each.kind == FastAnswer::Kind::done;
+      if (!ack.ends_batch) text = fast_answer(each);
+    }
+    texts.reply = reply;
+    texts.extra = text;
+    ack.batch = &batch;
+    ++batch.held;
+    wait(ack, texts);
+  };
   if (verdict.kind == Verdict::Kind::duplicate) {
-    // The first one may still be under way.
-    for (const FastAnswer& each : fast_.repeated(batch, said)) tell(batch, reply, each, false);
+    // If the original is rolled back, this message fails with it.
+    await_commit({0, verdict.ticket, verdict.ticket}, fast_.repeated(batch, said), {});
     if (said.operation != FastReply::Operation::commit || !batch.open) return;
     fast_.close(batch);
     std::string extra(PubAckWriter::kDuplicate);
@@ -66,19 +82,7 @@ void Stream::store_fast(Publish& publish, FastBatch& batch, const FastReply& sai
   if (publish.unfinished) return refuse_fast(batch, said, reply, *publish.unfinished);
   Republisher::Copy again;
   republisher_.make_copy(*setup_, publish, place, again);
-  PendingAck ack = pending_ack(publish, appended.value());
-  ack.kind = PendingAck::Kind::batched;
-  ack.batch_seq = said.seq;
-  std::string text;
-  for (const FastAnswer& each : fast_.stored(batch, said)) {
-    ack.ends_batch = each.kind == FastAnswer::Kind::done;
-    if (!ack.ends_batch) text = fast_answer(each);
-  }
-  again.texts.reply = reply;
-  again.texts.extra = text;
-  ack.batch = &batch;
-  ++batch.held;
-  wait(ack, again.texts);
+  await_commit(appended.value(), fast_.stored(batch, said), again.texts);
 }
 
 // The answer that comes first is that of any publish, and ends the batch.
@@ -120,11 +124,11 @@ void Stream::tell(FastBatch& batch, std::string_view reply, std::string_view tex
   wait_behind(ack, texts);
 }
 
-// An answer, when all is safe that was appended so far.
+// Sends an answer after all earlier appends have an outcome. Their own entries report a failure.
 void Stream::wait_behind(PendingAck ack, const AckTexts& texts) {
   if (ack.batch != nullptr) ++ack.batch->held;
   ack.kind = PendingAck::Kind::answer;
-  ack.ticket = ack.through = last_ticket_;
+  ack.through = last_ticket_;
   wait(ack, texts);
 }
 
@@ -145,7 +149,7 @@ std::string_view Stream::batch_ack(const FastBatch& batch, uint64_t count) {
 void Stream::stored_fast(const PendingAck& ack, const AckTexts& texts) {
   if (ack.batch == nullptr) return answers_.send(texts.reply, texts.extra);
   FastBatch& batch = *ack.batch;
-  if (ack.kind == PendingAck::Kind::batched) batch.safe_seq = ack.seq;
+  if (ack.seq != 0) batch.safe_seq = ack.seq;
   if (!batch.broken) {
     if (!texts.extra.empty()) answers_.send(texts.reply, texts.extra);
     if (ack.ends_batch) answers_.send(texts.reply, batch_ack(batch, ack.batch_seq));
@@ -155,7 +159,6 @@ void Stream::stored_fast(const PendingAck& ack, const AckTexts& texts) {
 
 // A message was taken back: the batch ends before it, unless gaps are ok.
 void Stream::failed_fast(const PendingAck& ack, const AckTexts& texts, const Error& error) {
-  if (ack.kind != PendingAck::Kind::batched) return stored_fast(ack, texts);
   FastBatch& batch = *ack.batch;
   if (!batch.broken) {
     const ApiError why = store_error(error);
