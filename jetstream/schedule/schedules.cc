@@ -76,22 +76,27 @@ Result<store::Ticket> Schedules::open(StreamSetup& setup) {
   return setup.internal->open(setup.id, "schedules", std::move(settings), setup.schedules);
 }
 
-store::Ticket Schedules::stored(const StreamSetup& setup, std::string_view subject, uint64_t seq,
-                                int64_t at_ns) {
+store::Timer Schedules::timer(const StreamSetup& setup, int64_t at_ns) {
+  return {setup.schedules, std::clamp(at_ns, int64_t{1}, store::kNeverExpires - 1), at_ns,
+          Entry::text};
+}
+
+void Schedules::expect(const store::Timer& entry) {
+  if (next_ns_ == 0 || entry.due_ns < next_ns_) next_ns_ = entry.expires_ns;
+}
+
+void Schedules::stored(const StreamSetup& setup, std::string_view subject, uint64_t seq,
+                       int64_t at_ns) {
+  const store::Timer entry = timer(setup, at_ns);
   const std::string text = Entry::text(seq, at_ns);
   store::NewMessage message{.beyond_limits = true};
   message.subject = subject;
   message.payload = text;
-  message.expires_ns = std::clamp(at_ns, int64_t{1}, store::kNeverExpires - 1);
-  const auto appended = setup.store->append(setup.schedules, message);
-  if (!appended) {
-    replaced(setup, subject);
-    waiting_.push_back({0, std::string(subject), seq, at_ns});
-    next_ns_ = 1;
-    return 0;
-  }
-  if (next_ns_ == 0 || at_ns < next_ns_) next_ns_ = message.expires_ns;
-  return appended.value().through;
+  message.expires_ns = entry.expires_ns;
+  if (setup.store->append(setup.schedules, message)) return expect(entry);
+  replaced(setup, subject);
+  waiting_.push_back({0, std::string(subject), seq, at_ns});
+  next_ns_ = 1;
 }
 
 // A schedule rolls up its subject, so it is the oldest message there.

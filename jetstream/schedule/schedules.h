@@ -53,10 +53,12 @@ class Schedules {
 
   // When to run(); 0: nothing will be due.
   int64_t next_ns() const { return next_ns_; }
-  // The schedule on `subject` was stored as `seq` and is due `at_ns`. The ticket of the entry; 0:
-  // the store has no room for it just now, it is noted later.
-  store::Ticket stored(const StreamSetup& setup, std::string_view subject, uint64_t seq,
-                       int64_t at_ns);
+  // The entry of a schedule that is due `at_ns`. A file stream appends it together with a published schedule, and then calls
+  // expect().
+  static store::Timer timer(const StreamSetup& setup, int64_t at_ns);
+  void expect(const store::Timer& entry);
+  // Appends the entry for the schedule on `subject`, which is already stored as `seq`. If the store refuses it, run() retries.
+  void stored(const StreamSetup& setup, std::string_view subject, uint64_t seq, int64_t at_ns);
   // A client's message that is no schedule was stored on `subject`, which ends the schedule there. Returns the sequence of that
   // schedule; 0: there was none.
   uint64_t replaced(const StreamSetup& setup, std::string_view subject);

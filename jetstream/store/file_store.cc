@@ -370,11 +370,19 @@ Result<Receipt> FileStore::append_group(StreamId id, std::span<const NewMessage>
     return not_the_last();
   PIPIT_TRY(check_sequences(place ? place->seq - 1 : stream.last_seq, messages.size()));
   size_t size = 0;
+  Stream* timers = nullptr;
   for (const NewMessage& message : messages) {
     const uint64_t one = uint64_t{kMostAroundRecord} + message.subject.size() +
                          message.headers.size() + message.payload.size();
     if (one > kMaxRecord) return refused("message too large");
     size += to_size(one);
+    if (message.timer == nullptr) [[likely]]
+      continue;
+    found = stream_of(message.timer->stream);
+    if (!found) return found.take_error();
+    timers = found.value();
+    size += kMostAroundRecord + message.subject.size() +
+            message.timer->payload(UINT64_MAX, message.timer->due_ns).size();
   }
   const bool uses_reserve =
       messages.front().uses_reserve || messages.front().copy == NewMessage::Copy::drop;
@@ -387,11 +395,25 @@ Result<Receipt> FileStore::append_group(StreamId id, std::span<const NewMessage>
       (health_.is_on_reserve() || batch.bytes.size() + size > kMessagesOnReserveBytes))
     batch.spares_reserve = true;
   const Mark mark{batch, state_.streams.at(id), next_ticket_, records_};
+  std::optional<Mark> timers_mark;
+  if (timers != nullptr)
+    timers_mark.emplace(batch, state_.streams.at(timers->id), next_ticket_, records_);
   const bool group = messages.size() > 1;
   const uint64_t first = place ? place->seq : stream.last_seq + 1;
   const uint64_t last = first + messages.size() - 1;
   Receipt receipt;
+  const auto put_timer = [&](const NewMessage& timed, uint64_t seq) -> Result<Receipt> {
+    const std::string payload = timed.timer->payload(seq, timed.timer->due_ns);
+    const NewMessage timer{
+        .subject = timed.subject, .payload = payload, .expires_ns = timed.timer->expires_ns};
+    auto verdict = judge(*timers, timer, patience);
+    if (!verdict) return verdict.take_error();
+    Record record = record_of(*timers, timers->last_seq + 1, timer, verdict.value().evicts, clock_);
+    return put(record, {}, &batch, verdict.value().again, patience);
+  };
   const auto put_all = [&]() -> Result<uint64_t> {
+    for (size_t i = 0; timers != nullptr && i < messages.size(); ++i)
+      if (messages[i].timer != nullptr) PIPIT_TRY(put_timer(messages[i], first + i));
     for (size_t i = 0; i < messages.size(); ++i) {
       const bool absent = messages[i].absent;
       auto verdict = absent ? Result<Verdict>(Verdict()) : judge(stream, messages[i], patience);
@@ -399,7 +421,7 @@ Result<Receipt> FileStore::append_group(StreamId id, std::span<const NewMessage>
       Record record = record_of(stream, first + i, messages[i], verdict.value().evicts, clock_);
       if (absent) record.kind = RecordKind::skip;
       if (!packed.empty()) use_packed(record, packed[i]);
-      if (group || messages[i].needs_earlier) {
+      if (group || messages[i].needs_earlier || timers != nullptr) {
         record.group_first = first;
         record.group_last = last;
       }
@@ -413,6 +435,7 @@ Result<Receipt> FileStore::append_group(StreamId id, std::span<const NewMessage>
   auto over = put_all();
   if (!over) {
     return_to(mark, batch, stream);
+    if (timers_mark) return_to(*timers_mark, batch, *timers);
     const Errc code = over.error().code;
     if (patience == Patience::wait || (code != Errc::timeout && code != Errc::io))
       return over.take_error();

@@ -97,6 +97,14 @@ constexpr int64_t later(int64_t ts_ns, int64_t span_ns) {
   return ts_ns > 0 && span_ns > kNeverExpires - ts_ns ? kNeverExpires : ts_ns + span_ns;
 }
 
+// A message in another stream that has the subject of a NewMessage, and expires when that one is due.
+struct Timer {
+  StreamId stream = 0;
+  int64_t expires_ns = 0;
+  int64_t due_ns = 0;
+  std::string (*payload)(uint64_t seq, int64_t due_ns) = nullptr;  // `seq`: of the NewMessage
+};
+
 struct NewMessage {
   std::string_view subject, headers, payload;
   int64_t ts_ns = 0;       // 0: now
@@ -124,6 +132,9 @@ struct NewMessage {
   Patience patience = Patience::wait;
   // A full disk stores it in the space that is reserved for deletions. The caller must leave most of that space to them.
   bool uses_reserve = false;
+  // Only for a FileStore. The timer precedes the message in the same write, so both commit or both fail. All timers of
+  // a group belong to one stream.
+  const Timer* timer = nullptr;
 };
 
 struct StoredMessage {

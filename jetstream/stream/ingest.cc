@@ -4,6 +4,7 @@
 #include <vector>
 
 #include "jetstream/formats/message_ttl.h"
+#include "jetstream/schedule/schedules.h"
 #include "jetstream/setup/pattern_set.h"
 #include "jetstream/stream/batch_checks.h"
 #include "jetstream/stream/deletions.h"
@@ -219,6 +220,7 @@ store::NewMessage new_message(const Publish& publish) {
   message.synced = publish.is_synced;
   message.replaces = publish.replaces;
   message.patience = publish.patience;
+  if (publish.timer) message.timer = &*publish.timer;
   return message;
 }
 
@@ -312,6 +314,8 @@ Verdict Ingest::check_schedules(const StreamSetup& setup, Publish& publish) {
     if (last.is_found() && PublishHeaders(last.value().headers)[Header::schedule].empty())
       return refused(JsErr::schedules_scheduler_invalid);
   }
+  if (request.due && setup.schedules != 0 && setup.ack_when != AckWhen::at_once)
+    publish.timer = Schedules::timer(setup, request.due->at_ns);
   if (request.add_rollup) {
     publish.own_headers = publish.headers;
     proto::append_header(publish.own_headers, "Nats-Rollup", "sub");

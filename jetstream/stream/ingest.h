@@ -37,8 +37,9 @@ struct Publish {
       false;  // a deletion that is stored even if a limit is reached: see deletions.h
   PublishReport* report = nullptr;  // as in HostMessage
   ScheduleRequest schedule;
-  bool by_link = false;  // as in HostMessage
-  std::string_view id;   // remembered against duplicates: see id_key()
+  std::optional<store::Timer> timer;  // of a schedule in a file stream
+  bool by_link = false;               // as in HostMessage
+  std::string_view id;                // remembered against duplicates: see id_key()
   std::string own_id;
   int64_t ts_ns = 0;
   int64_t expires_ns = 0;                             // as in store::NewMessage

@@ -366,9 +366,10 @@ Result<store::Receipt> Stream::skip(int64_t ts_ns, uint64_t count) {
 void Stream::mind_schedules(Publish& publish, store::Receipt& receipt) {
   const ScheduleRequest& request = publish.schedule;
   if (request.due) {
-    const int64_t at_ns = request.due->at_ns;
-    receipt.through =
-        std::max(receipt.through, schedules_.stored(*setup_, publish.subject, receipt.seq, at_ns));
+    if (publish.timer)
+      schedules_.expect(*publish.timer);
+    else
+      schedules_.stored(*setup_, publish.subject, receipt.seq, request.due->at_ns);
     shard_.tend_at(*this, schedules_wanted());
   } else if (publish.asks[PublishHeader::scheduler].empty()) {
     if (const uint64_t schedule = schedules_.replaced(*setup_, publish.subject)) ended(schedule);
