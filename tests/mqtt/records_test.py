@@ -113,14 +113,39 @@ def case_only_a_full_store_shortens_a_queue():
         wait_until(lambda: hub.publish("other", "x", qos=1) == 0)
 
 
-def case_a_full_store_takes_new_subscriptions(leaves=False):
+def case_a_full_store_grants_only_stored_subscriptions():
+    for version, refusal in ((4, 0x80), (5, 0x97)):
+        with Home('ack_wait: "1h"', store=SMALL) as home:
+            slow, hub, lamp = home.keeper("slow"), home.device(version=5), home.keeper("lamp", version)
+            slow.subscribe("big", qos=1)
+            lamp.subscribe(("same", 1), ("raised", 1), ("live/#", 0))
+            count = fill(hub, "big")
+            wanted = ("new", 1), ("same", 1), ("raised", 2), ("live/#", 1), ("plain", 0)
+            equal(lamp.subscribe(*wanted), [refusal, 1, 1, 0, 0])
+            equal(home.device(version=version).subscribe("new", qos=1), [1])
+            slow.close()
+            slow = home.keeper("slow")
+            equal(slow.subscribe("big", qos=1), [1])
+            slow.take(count)
+            wait_until(lambda: home.stored("$MQTT_msgs") == 0)
+            for topic in ("new", "raised", "live", "live/a"):
+                hub.publish(topic, qos=2)
+            equal([(each.topic, each.qos) for each in lamp.take(3)], [("raised", 1), ("live", 0), ("live/a", 0)])
+            equal(lamp.subscribe(*wanted), [1, 1, 2, 1, 0])
+            home.restart()
+            home.device().publish("new", "kept", qos=1)
+            equal(payloads(home.keeper("lamp", version).take(1)), [b"kept"])
+
+
+def case_a_full_store_saves_a_session_later(leaves=False):
     with Home('ack_wait: "1h"', store=SMALL) as home:
-        slow, hub = home.keeper("slow"), home.device(version=5)
+        slow, hub, lamp = home.keeper("slow"), home.device(version=5), home.keeper("lamp")
         slow.subscribe("big", qos=1)
+        lamp.subscribe("x", "unwanted", qos=1)
         hub.publish("state", "x", qos=1, retain=True)
         count = fill(hub, "big")
-        lamp = home.keeper("lamp")
-        equal(lamp.subscribe("x", qos=1), [1])
+        lamp.unsubscribe("unwanted")
+        equal(lamp.subscribe("live/" + "long" * 50), [0])
         home.wait_log("the session could not be stored yet")
         if leaves:
             lamp.goodbye()
@@ -128,14 +153,38 @@ def case_a_full_store_takes_new_subscriptions(leaves=False):
         home.device().publish("state", "", retain=True)
         wait_until(lambda: home.stored("$MQTT_rmsgs") == 0)
         slow.take(count)
-        wait_until(lambda: home.stored("$MQTT_sess") == 3)
+        wait_until(lambda: any(b"longlong" in record for record in session_records(home)))
         home.restart()
-        home.device().publish("x", "kept", qos=1)
+        for topic in ("unwanted", "x"):
+            home.device().publish(topic, topic, qos=1)
+        equal(payloads(home.keeper("lamp").take(1)), [b"x"])
+
+
+def session_records(home):
+    subjects = home.api("STREAM.INFO.$MQTT_sess", {"subjects_filter": ">"})["state"]["subjects"]
+    messages = (home.api("STREAM.MSG.GET.$MQTT_sess", {"last_by_subj": each})["message"] for each in subjects)
+    return [base64.b64decode(message.get("data", "")) for message in messages]
+
+
+def case_pubrec_waits_for_the_record_of_its_session():
+    with Home() as home:
+        home.keeper("lamp").subscribe("x", qos=2)
+        config = home.api("STREAM.INFO.$MQTT_sess")["config"]
+        check("error" not in home.api("STREAM.UPDATE.$MQTT_sess", config | {"max_msgs": 1, "discard": "new"}))
+        equal(home.keeper("modern", 5).publish("x", "refused", qos=2), 0x97)
+        sensor = home.keeper("sensor")
+        packet_id = sensor.publish("x", "kept", qos=2, wait=False)
+        equal(sensor.subscribe("still/read"), [0])
+        equal((home.stored("$MQTT_qos2in"), sensor.waiting()), (0, []))
+        check("error" not in home.api("STREAM.UPDATE.$MQTT_sess", config))
+        sensor.expect(PUBREC)
+        home.restart()
+        home.keeper("sensor").release(packet_id)
         equal(payloads(home.keeper("lamp").take(1)), [b"kept"])
 
 
 def case_a_client_leaves_while_the_store_is_full():
-    case_a_full_store_takes_new_subscriptions(leaves=True)
+    case_a_full_store_saves_a_session_later(leaves=True)
 
 
 def case_a_small_queue_gives_up_nothing_for_a_large_stream():

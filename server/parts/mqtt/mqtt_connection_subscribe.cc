@@ -1,4 +1,5 @@
 // Topic filters of a device as subscriptions of its endpoint. "a/#" has two records, since it matches "a" as well.
+#include <algorithm>
 #include <memory>
 #include <utility>
 
@@ -28,6 +29,14 @@ std::string parent_id(std::string_view filter) { return std::string(filter) + '\
 bool lacks_shared_parent(Subscriptions& records, std::string_view filter) {
   return filter.starts_with("$share/") && !parent_of(filter).empty() &&
          records.find(parent_id(filter)) == nullptr;
+}
+
+// Returns a filter to the QoS of its subscription. If it was moving to the queue, it stays live.
+void fall_back(Granted& granted, const SessionSubscription& kept) {
+  granted.qos = kept.qos;
+  if (granted.way != Way::moves) return;
+  granted.way = Way::live;
+  kept.by_queue = false;
 }
 
 // Dashboards subscribe to all of $SYS, and receive the part that every client may read.
@@ -125,6 +134,8 @@ void MqttConnection::remember_filter(std::string_view filter, Way before) {
   const auto [entry, is_new] = queue_->session().subscriptions.insert({std::string(filter)});
   const SessionSubscription& sub = *entry;
   const int64_t weight = is_new ? 0 : weight_of(sub);
+  sub.is_new = sub.is_new || is_new;
+  if (granted.qos > sub.qos && sub.qos < sub.fallback_qos) sub.fallback_qos = sub.qos & 3U;
   sub.id = granted.id;
   sub.qos = granted.qos;
   sub.no_local = granted.no_local;
@@ -138,16 +149,32 @@ void MqttConnection::remember_filter(std::string_view filter, Way before) {
   queue_->begin_move();
 }
 
-// Called when the queue has accepted or rejected the new subscriptions.
+// Called when the save of the new subscriptions has ended. If it has failed, SUBACK must not promise more than a restart
+// keeps: new queued filters are refused, and existing ones keep their QoS.
 void MqttConnection::end_moves(Subscribing& subscribing, const Result<void>& result) {
+  const SessionSubscriptions& all = queue_->session().subscriptions;
   bool is_changed = false;
   for (Subscribing::One& one : subscribing.filters) {
-    const SubscriptionRecord* const sub = subscriptions_.find(one.filter);
-    if (result.ok() || (sub != nullptr && filters_.of(*sub).way != Way::joins &&
-                        filters_.of(*sub).way != Way::moves))
+    if (is_error(one.reason)) continue;
+    const auto kept = all.find(one.filter);
+    if (!result.ok() && (kept == all.end() || (kept->is_new && kept->by_queue))) {
+      is_changed = remove_filter(one.filter) || is_changed;
+      one = {one.filter, Reason::quota_exceeded, false};
       continue;
-    is_changed = remove_filter(one.filter) || is_changed;
-    if (!is_error(one.reason)) one = {one.filter, Reason::quota_exceeded, false};
+    }
+    if (kept == all.end()) continue;
+    if (!result.ok() && kept->qos > kept->fallback_qos) {
+      kept->qos = kept->fallback_qos;
+      is_changed = true;
+    }
+    if (!result.ok()) {
+      one.reason = std::min(one.reason, static_cast<Reason>(kept->qos));
+      for (const std::string& sid : {one.filter, parent_id(one.filter)})
+        if (const SubscriptionRecord* const sub = subscriptions_.find(sid))
+          fall_back(filters_.of(*sub), *kept);
+    }
+    kept->is_new = false;
+    kept->fallback_qos = 2;
   }
   if (is_changed) queue_->save_session(nullptr);
   for (const Subscribing::One& one : subscribing.filters)
@@ -251,6 +278,7 @@ void MqttConnection::on_unsubscribe(std::string_view body) {
   const std::string answer = suback(Packet::unsuback, version_, packet.packet_id, reasons);
   if (queue_ == nullptr) return void(writes_.send_after_pubacks(answer));
   pauses().pause(Pause::mqtt_session);
+  // MQTT 3 cannot refuse an UNSUBSCRIBE. It takes effect at once, and a failed save is retried.
   queue_->save_session(
       [this, answer](const Result<void>&) {
         if (writes_.send_after_pubacks(answer)) pauses().resume(Pause::mqtt_session);

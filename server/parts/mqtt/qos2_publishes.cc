@@ -39,12 +39,20 @@ void Qos2Publishes::receive(uint16_t packet_id, ReceivedPublish&& publish) {
       !device_.mqtt_account().queues().is_kept())
     return device_.acknowledge(Packet::pubrec, packet_id);
   added.is_stored = false;
+  save_with_session(packet_id, /*pauses=*/true);
+}
+
+// Without a record of the session, a restart would not find the message. The first attempt pauses reading to keep the order
+// of messages. Retries do not, because the client's acknowledgements free space.
+void Qos2Publishes::save_with_session(uint16_t packet_id, bool pauses) {
   if (queue_->session().record_hash != 0) return save(packet_id);
-  // Without a record of the session, a restart would not find the message.
-  device_.endpoint().pauses().pause(Pause::mqtt_session);
-  queue_->save_session([this, packet_id](const Result<void>&) {
-    save(packet_id);
-    device_.endpoint().pauses().resume(Pause::mqtt_session);
+  if (pauses) device_.endpoint().pauses().pause(Pause::mqtt_session);
+  queue_->save_session([this, packet_id, pauses](const Result<void>& result) {
+    if (result.ok())
+      save(packet_id);
+    else
+      on_saved(packet_id, result);
+    if (pauses) device_.endpoint().pauses().resume(Pause::mqtt_session);
   });
 }
 
@@ -117,7 +125,8 @@ void Qos2Publishes::on_saved(uint16_t packet_id, const Result<void>& result) {
   if (result.ok() || (is_v5 && !insists))
     device_.acknowledge(Packet::pubrec, packet_id, reason_of_write(result));
   if (insists)
-    device_.api().in_a_second(device_.while_open([this, packet_id] { save(packet_id); }));
+    device_.api().in_a_second(
+        device_.while_open([this, packet_id] { save_with_session(packet_id, /*pauses=*/false); }));
   else if (!result.ok())
     received().erase(packet_id);
   // Later messages do not wait for a full store.

@@ -40,6 +40,7 @@ class Qos2Publishes {
   ReceivedPublishes& received();
   bool admit(ReceivedPublish& publish);
   bool fits_max_pending(const ReceivedPublish& publish);
+  void save_with_session(uint16_t packet_id, bool pauses);
   void save(uint16_t packet_id);
   void on_saved(uint16_t packet_id, const Result<void>& result);
   void store(uint16_t packet_id);

@@ -29,7 +29,7 @@ void SessionQueue::resume() {
   if (!session().consumer.empty()) make_order().begin_backlog(resumed_ns_);
 }
 
-void SessionQueue::save_session(std::function<void(const Result<void>& queue_result)> then,
+void SessionQueue::save_session(std::function<void(const Result<void>&)> then,
                                 const FilterChanges* changes) {
   std::function<void(const OpenSession::Saved&)> done =
       device_.while_open([this, then = std::move(then)](const OpenSession::Saved& saved) {
@@ -45,7 +45,7 @@ void SessionQueue::save_session(std::function<void(const Result<void>& queue_res
           if (session().unfinished != nullptr) session().unfinished->copied_seq = 0;
         }
         open_queue();
-        if (then) then(saved.queue_result);
+        if (then) then(session().expiry_s == 0 ? saved.queue_result : result);
       });
   if (changes == nullptr) return open_->save(std::move(done));
   open_->save(*changes, std::move(done));

@@ -48,7 +48,8 @@ class SessionQueue {
   void resume();
   // Saves the session, opens its queue, and calls `then` unless the connection has closed. `then` may be null. A save that
   // fails is repeated each second. `changes`: all that has changed since the last save; null: that is not known.
-  void save_session(std::function<void(const Result<void>& queue_result)> then,
+  // `then` gets the error of the queue, or that of the record if the session outlives its connection.
+  void save_session(std::function<void(const Result<void>&)> then,
                     const FilterChanges* changes = nullptr);
   // Call it when the connection ends. Unacknowledged messages are resent after a reconnect.
   void leave();

@@ -5,7 +5,7 @@
 // asked to give the session away if somebody else claims it.
 //
 // A returning client gets its unacknowledged messages with the same packet ids, also after a restart. While the store is full,
-// clients can connect and subscribe, and their sessions are written later. A deleted stream of MQTT is recreated within a second;
+// clients can connect and keep their subscriptions, and their sessions are written later. A deleted stream of MQTT is recreated within a second;
 // clients and sessions stay.
 #pragma once
 #include <cstdint>
