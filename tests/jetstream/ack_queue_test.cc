@@ -46,7 +46,7 @@ TEST_CASE("the texts of the first entry stay while others come") {
   CHECK(queue.texts().reply == "_INBOX.of_another");
 }
 
-TEST_CASE("only entries that wait are visited, oldest first, and an empty queue counts no memory") {
+TEST_CASE("entries of both lists leave oldest first, and an empty queue counts no memory") {
   AckQueue queue;
   const auto push = [&queue](uint64_t seq) {
     queue.push({.seq = seq}, {"_INBOX.a", "", "", "", ""});

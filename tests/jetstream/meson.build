@@ -34,6 +34,7 @@ bit_flips = executable('bit_flips', meson.project_source_root() / 'tests/sim/bit
 test('store, every 61st bit flipped', bit_flips, args: ['61'], suite: ['sim', 'torture'], timeout: 300)
 failure_sweep = executable('failure_sweep', meson.project_source_root() / 'tests/sim/failure_sweep.cc',
   meson.project_source_root() / 'tests/sim/failure_scenes.cc',
+  meson.project_source_root() / 'tests/sim/confirmation_scenes.cc',
   include_directories: build_root, dependencies: [jetstream, sim_disk], override_options: light)
 test('failure_sweep', failure_sweep, args: [sanitized ? '31' : '7'], suite: ['fast', 'sim'], timeout: 300)
 test('failure_sweep, every call in every way', failure_sweep, suite: ['sim', 'torture'], timeout: 900)

@@ -30,6 +30,7 @@ struct NamedScene {
   SimJetStream::Cache cache = SimJetStream::Cache::least;
 };
 std::vector<NamedScene> failure_scenes();
+std::vector<NamedScene> confirmation_scenes();
 
 inline void expect(bool holds, const std::string& what) {
   if (!holds) throw std::runtime_error(what);

@@ -1,4 +1,4 @@
-// Any call to the disk may fail, and nothing is lost. Each scene of failure_scenes.cc runs once for every call that it makes, and
+// Any call to the disk may fail, and nothing is lost. Each scene of failure_scenes.h runs once for every call that it makes, and
 // for every way in which the disk fails from that call on. Then the disk recovers, the work goes on, the power is cut, and the
 // store is opened again.
 //
@@ -92,6 +92,8 @@ class Run {
   void finish() {
     server_->pass(2);
     scene_->finish(*server_);
+    for (const Received& late : server_->take_late_replies())
+      expect(false, "a reply has waited for the disk to recover: " + late.payload);
   }
 
   SimVfs disk_;
@@ -162,7 +164,10 @@ int main(int count, char** arguments) {
   }
   (void)std::setvbuf(stdout, nullptr, _IONBF, 0);
   uint64_t failures = 0, scenes = 0;
-  for (const pipit::sim::NamedScene& scene : pipit::sim::failure_scenes()) {
+  std::vector<pipit::sim::NamedScene> all = pipit::sim::failure_scenes();
+  for (const pipit::sim::NamedScene& scene : pipit::sim::confirmation_scenes())
+    all.push_back(scene);
+  for (const pipit::sim::NamedScene& scene : all) {
     if (!choice.scene.empty() && choice.scene != scene.name) continue;
     ++scenes;
     try {

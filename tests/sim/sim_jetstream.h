@@ -129,7 +129,21 @@ class SimJetStream final : js::store::StoreListener, js::Host {
     const std::string inbox = send(subject, payload, headers);
     settle();
     const std::vector<Received> answers = take(inbox);
+    if (answers.empty()) unanswered_.push_back(inbox);
     return answers.empty() ? std::string() : answers.front().headers + answers.front().payload;
+  }
+  // The replies that have come after their request() had returned without one.
+  std::vector<Received> take_late_replies() {
+    std::vector<Received> late;
+    for (const std::string& inbox : unanswered_)
+      for (const Received& each : take(inbox)) late.push_back(each);
+    return late;
+  }
+  // Runs the store alone, so the reactor has not yet seen the outcomes. False: it had nothing to do.
+  bool commit() {
+    bool has_run = false;
+    while (files_->turn()) has_run = true;
+    return has_run;
   }
 
   // Until nothing happens any more without time.
@@ -241,11 +255,6 @@ class SimJetStream final : js::store::StoreListener, js::Host {
     has_run = reader_.turn() || has_run;
     return followers_->turn() || has_run;
   }
-  bool commit() {
-    bool has_run = false;
-    while (files_->turn()) has_run = true;
-    return has_run;
-  }
 
   void written(js::store::Ticket /*through*/) override {}
   void durable(js::store::Ticket /*through*/) override {}
@@ -274,6 +283,7 @@ class SimJetStream final : js::store::StoreListener, js::Host {
   bool is_in_api_ = false;
   std::map<Subscription, std::pair<std::string, js::Receiver*>> subscriptions_;
   std::map<std::string, std::vector<Received>> received_;
+  std::vector<std::string> unanswered_;
   std::unique_ptr<js::store::FileStore> files_;
   std::unique_ptr<WatchedStore> store_;
   js::store::MemoryStore memory_{clock_};
