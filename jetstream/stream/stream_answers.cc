@@ -69,6 +69,7 @@ ApiError store_error(const Error& error) {
   ApiError verbatim = api_error(JsErr::store_failed, error.text);
   if (error.sys_errno == 0 || cause_of(verbatim.err_code, error.text) == Cause::memory_limit)
     return verbatim;
+  if (error.sys_errno == EIO) return api_error(JsErr::store_failed, kDiskErrorText);
   // Clients know a full disk by these words, which the locale of a program may translate.
   std::string text(error.sys_errno == ENOSPC ? kFullDiskText : std::strerror(error.sys_errno));
   text[0] = proto::lower(text[0]);

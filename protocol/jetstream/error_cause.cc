@@ -21,6 +21,7 @@ Cause cause_of(uint16_t err_code, std::string_view description) {
       {"maximum bytes exceeded", Cause::stream_limit},
       {"maximum messages per subject exceeded", Cause::subject_limit},
       {kFullDiskText, Cause::full_disk},
+      {kDiskErrorText, Cause::disk_error},
       {kNoMessageText, Cause::no_message},
       {kBeyondEndText, Cause::no_message},
       {kDenyDeleteText, Cause::deny_delete}};

@@ -11,6 +11,7 @@ enum class Cause : uint8_t {
   memory_limit,   // for example, in a store without a disk
   storage_limit,  // of the account or the server; memory_limit sets one, too
   full_disk,
+  disk_error,     // EIO
   stream_limit,   // max_msgs or max_bytes
   subject_limit,  // max_msgs_per_subject
   no_message,
@@ -18,6 +19,7 @@ enum class Cause : uint8_t {
 };
 
 inline constexpr std::string_view kFullDiskText = "no space left on device",
+                                  kDiskErrorText = "input/output error",
                                   kNoMessageText = "no message found",
                                   kBeyondEndText = "stream store EOF",
                                   kDenyDeleteText = "message delete not permitted";

@@ -141,6 +141,24 @@ def case_a_reload_reaches_a_client_that_waits_for_its_session():
             equal(lamp.read(), None)
 
 
+def case_a_failed_fsync_is_retried_for_a_client_that_cannot_be_told():
+    for first, answer in ((0x32, PUBACK), (0x34, PUBREC)):
+        with Gated() as home:
+            lamp, hub = home.keeper("lamp"), home.keeper("hub")
+            lamp.subscribe("x", qos=1)
+            hub.subscribe("other")
+            with home.shut():
+                hub.send(publish(first, "x"))
+                home.stay_silent(hub)
+                home.disk.set_failing(True)
+            home.wait_log("were rolled back")
+            home.disk.set_failing(False)
+            hub.expect(answer)
+            if answer == PUBREC:
+                hub.release(7)
+            equal(lamp.next().payload, b"x")
+
+
 def case_the_gate_shows_an_early_acknowledgement():
     with Gated(STORE.replace("{", '{ sync_interval: "2m",')) as home:
         home.keeper("lamp").subscribe("x", qos=1)

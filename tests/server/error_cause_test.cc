@@ -51,7 +51,8 @@ TEST_CASE("error cause: the texts of the store and of the memory budget are reco
   CHECK(of_store(js::store::refused_for_subject().text) == Cause::subject_limit);
   CHECK(of_store(js::store::no_such_message().text) == Cause::no_message);
   CHECK(of_store(js::kFullDiskText) == Cause::full_disk);
-  CHECK(of_store("input/output error") == Cause::other);
+  CHECK(of_store("input/output error") == Cause::disk_error);
+  CHECK(of_store("message too large") == Cause::other);
   pipit::test::SmallBroker small(1);
   CHECK(of_store(small.broker.memory.new_owner("A", "a store")->refuse(1)) == Cause::memory_limit);
 }

@@ -121,7 +121,7 @@ void Qos2Publishes::save(uint16_t packet_id) {
 
 void Qos2Publishes::on_saved(uint16_t packet_id, const Result<void>& result) {
   const bool is_v5 = device_.version() == Version::v5;
-  const bool insists = is_v5 ? awaits_stream(device_.api(), result) : may_pass(result);
+  const bool insists = is_v5 ? awaits_stream(device_.api(), result) : is_retriable(result);
   if (result.ok() || (is_v5 && !insists))
     device_.acknowledge(Packet::pubrec, packet_id, reason_of_write(result));
   if (insists)

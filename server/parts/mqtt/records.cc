@@ -427,7 +427,7 @@ void Records::end_attempt(JsApiClient& api, const std::shared_ptr<StoredPublish>
   // Do this after an error too: a full store regains space only if queues can delete messages.
   if (publish->received_seq != 0) handovers_.end(publish->handover);
   if (publish->result.ok() ||
-      !(publish->insists ? may_pass(publish->result) : awaits_stream(api, publish->result)) ||
+      !(publish->insists ? is_retriable(publish->result) : awaits_stream(api, publish->result)) ||
       ++publish->attempts >= kMostAttempts || !may_keep(api, publish)) {
     // Release the buffer, because the preceding message may be retried for a minute.
     if (publish->has_to_wait) api.later([publish] { publish->held = {}; });

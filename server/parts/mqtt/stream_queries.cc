@@ -34,6 +34,10 @@ bool stream_exists(const Broker& broker, std::string_view account, std::string_v
   return PIPIT_JETSTREAM && has_stream(broker, account, name);
 }
 
+bool is_retriable(const Result<void>& result) {
+  return may_pass(result) || cause_of(result) == js::Cause::disk_error;
+}
+
 bool awaits_stream(const JsApiClient& api, const Result<void>& result) {
   return result.error().code == Errc::no_responders &&
          has_streams(api.reactor().broker(), api.account().name);

@@ -35,6 +35,8 @@ bool stream_exists(const Broker& broker, std::string_view account, std::string_v
 
 // True if a write failed because its stream is missing. SessionMaintenance recreates the stream, so the caller should retry.
 bool awaits_stream(const JsApiClient& api, const Result<void>& result);
+// True if a write has failed, and a retry may succeed: the store was full or busy, or the disk has reported an error.
+bool is_retriable(const Result<void>& result);
 // The names of the consumers of $MQTT_msgs, sorted.
 std::vector<std::string> queue_names(const Broker& broker, const Account& account);
 // Whether this consumer is stored with the filter for all messages.
