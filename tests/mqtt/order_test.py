@@ -230,6 +230,21 @@ def case_a_reader_with_a_backlog_is_not_closed_for_live_messages():
         equal(topics.count("live"), 200)
 
 
+def case_a_resent_message_with_qos_2_keeps_its_place():
+    with Home(PATIENT) as home:
+        lamp, plug = home.device(), home.keeper("plug")
+        lamp.subscribe("t")
+        plug.publish("t", "first", 2, wait=False, packet_id=7)
+        plug.expect(PUBREC)
+        plug = home.keeper("plug")
+        plug.publish("t", "first", 2, wait=False, packet_id=7, duplicate=True)
+        plug.expect(PUBREC)
+        plug.publish("t", "second", 1)
+        plug.release(7)
+        plug.publish("t", "end", 1)
+        equal(payloads(lamp.take(3)), [b"first", b"second", b"end"])
+
+
 def case_a_stop_publishes_no_message_twice_for_the_sake_of_a_will():
     with Home(PATIENT) as home:
         home.api("STREAM.CREATE.S", {"name": "S", "subjects": ["t"]})

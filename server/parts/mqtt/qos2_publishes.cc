@@ -29,8 +29,12 @@ ReceivedPublishes& Qos2Publishes::received() {
 void Qos2Publishes::receive(uint16_t packet_id, ReceivedPublish&& publish) {
   if (const auto known = received().find(packet_id); known != received().end()) {
     // If the message is still being stored, PUBREC is sent after that write.
-    if (known->second.is_stored) device_.acknowledge(Packet::pubrec, packet_id);
-    return;
+    if (!known->second.is_stored) return;
+    // A message from an earlier connection must also precede the later ones of this connection.
+    if (!known->second.is_published &&
+        std::ranges::find(unreleased_, packet_id) == unreleased_.end())
+      unreleased_.push_back(packet_id);
+    return device_.acknowledge(Packet::pubrec, packet_id);
   }
   if (!admit(publish)) return;
   ReceivedPublish& added = received().emplace(packet_id, std::move(publish)).first->second;
