@@ -5,12 +5,14 @@ import time
 from collections.abc import Callable, Iterator
 from functools import partial
 
+from tests.support.server_process import PATIENCE_S
 from tests.swarm.disk import FAULTS, Disk, choose_fault
 from tests.swarm.node import INTERRUPTIONS, Node
 from tests.swarm.world import World
 
 LINK_FAULTS = ("link_cut", "link_freeze")
 DISTURBANCES = (*FAULTS, "slow_sync", "pauses", *INTERRUPTIONS, "upgrade", *LINK_FAULTS)
+DOWNTIME_BUDGET_S = PATIENCE_S / 6
 
 Event = tuple[float, Callable[[], None]]  # seconds from the start, and what happens then
 
@@ -27,6 +29,7 @@ class Disturbances:
         self._pause_ms = choices.pick("pause_ms", [0, 0, 5, 30])
         self._interruptions = choices.sample("interruptions", dict.fromkeys(INTERRUPTIONS, 1) | {"stop": 2}, [0, 1, 1, 2, 3])
         self._upgrades = bool(world.settings.old_pipit) and choices.chance("upgrade", 20)
+        self._downtime_s = 0.0
         for node in world.nodes.values():
             self._equip(node)
 
@@ -77,7 +80,7 @@ class Disturbances:
         if node.interruptions:
             for _ in range(self._world.choices.pick("interruptions_per_node", [1, 2, 4])):
                 how = random.choice(sorted(node.interruptions))
-                yield random.uniform(start, self.seconds), partial(self._interrupt, node, how)
+                yield random.uniform(start, self.seconds), partial(self._interrupt_within_budget, node, how)
         if not node.disk:
             return
         if node.disk.fault != "none":
@@ -98,13 +101,20 @@ class Disturbances:
         node.install(self._world.settings.pipit)
         self._interrupt(node, how)
 
+    def _interrupt_within_budget(self, node: Node, how: str) -> None:
+        """Restarts prolong the other outages. On a busy machine, those must not outlast the clients' timeouts."""
+        if self._downtime_s < DOWNTIME_BUDGET_S:
+            self._interrupt(node, how)
+
     def _interrupt(self, node: Node, how: str) -> None:
         self._report(how, node.name)
         if how == "reload":
             node.server.send(signal.SIGHUP)
         else:
+            began = time.monotonic()
             node.end(how)
             node.start()
+            self._downtime_s += time.monotonic() - began
             self._world.log("=== started", node.name)
 
     def _fail_disk(self, node: Node, disk: Disk) -> None:
