@@ -85,18 +85,54 @@ void Schedules::expect(const store::Timer& entry) {
   if (next_ns_ == 0 || entry.due_ns < next_ns_) next_ns_ = entry.expires_ns;
 }
 
-void Schedules::stored(const StreamSetup& setup, std::string_view subject, uint64_t seq,
-                       int64_t at_ns) {
+Result<store::Ticket> Schedules::append_entry(const StreamSetup& setup, std::string_view subject,
+                                              uint64_t seq, int64_t at_ns) {
   const store::Timer entry = timer(setup, at_ns);
   const std::string text = Entry::text(seq, at_ns);
   store::NewMessage message{.beyond_limits = true};
   message.subject = subject;
   message.payload = text;
   message.expires_ns = entry.expires_ns;
-  if (setup.store->append(setup.schedules, message)) return expect(entry);
+  const auto appended = setup.store->append(setup.schedules, message);
+  if (!appended) return appended.error();
+  expect(entry);
+  return appended.value().ticket;
+}
+
+void Schedules::stored(const StreamSetup& setup, std::string_view subject, uint64_t seq,
+                       int64_t at_ns) {
+  if (append_entry(setup, subject, seq, at_ns)) return;
   replaced(setup, subject);
   waiting_.push_back({0, std::string(subject), seq, at_ns});
   next_ns_ = 1;
+}
+
+Result<store::Ticket> Schedules::complete(const StreamSetup& setup, uint64_t seq, int64_t now_ns) {
+  const auto schedule = setup.store->read(setup.id, seq);
+  if (schedule.has_failed()) return schedule.error();
+  // It has ended, or it is uncommitted together with its entry.
+  if (!schedule.is_found()) return store::Ticket{0};
+  const store::StoredMessage& message = schedule.value();
+  const auto ended = has_ended(setup, message.subject, seq);
+  if (!ended) return ended.error();
+  const auto entry = setup.store->last(setup.schedules, message.subject);
+  if (entry.has_failed()) return entry.error();
+  if (ended.value() || (entry.is_found() && Entry::of(entry.value()).seq >= seq))
+    return store::Ticket{0};
+  const PublishHeaders asks(message.headers);
+  const auto next = first_run(asks, message.ts_ns, now_ns);
+  if (!next) return store::Ticket{0};
+  return append_entry(setup, message.subject, seq, next->at_ns);
+}
+
+std::optional<ScheduleTime> Schedules::first_run(const PublishHeaders& asks, int64_t stored_ns,
+                                                 int64_t now_ns) {
+  if (asks[Header::schedule].empty() || !proto::is_valid_literal(asks[Header::schedule_target]))
+    return std::nullopt;
+  const proto::TimeZone* zone = nullptr;
+  if (asks.has(Header::schedule_time_zone))
+    zone = zones_.find(asks[Header::schedule_time_zone], now_ns);
+  return next_schedule(asks[Header::schedule], zone, stored_ns, now_ns);
 }
 
 // A schedule rolls up its subject, so it is the oldest message there.
@@ -126,12 +162,8 @@ bool Schedules::replay(const StreamSetup& setup, const store::MessageView& messa
     if (has_any && scheduler.empty() && affects(message.subject)) replaced(setup, message.subject);
     return is_known;
   }
-  const proto::TimeZone* zone = nullptr;
-  if (asks.has(Header::schedule_time_zone))
-    zone = zones_.find(asks[Header::schedule_time_zone], now_ns);
-  const auto next = next_schedule(pattern, zone, message.ts_ns, now_ns);
-  if (next && proto::is_valid_literal(asks[Header::schedule_target]) && affects(message.subject))
-    stored(setup, message.subject, message.seq, next->at_ns);
+  const auto next = first_run(asks, message.ts_ns, now_ns);
+  if (next && affects(message.subject)) stored(setup, message.subject, message.seq, next->at_ns);
   return is_known;
 }
 

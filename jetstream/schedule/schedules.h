@@ -11,10 +11,12 @@
 // Rejected: a table in memory, which each start would have to rebuild from all messages.
 #pragma once
 #include <cstdint>
+#include <optional>
 #include <string>
 #include <string_view>
 #include <vector>
 
+#include "jetstream/formats/publish_headers.h"
 #include "jetstream/schedule/schedule.h"
 #include "jetstream/schedule/time_zones.h"
 #include "jetstream/setup/stream_setup.h"
@@ -59,6 +61,9 @@ class Schedules {
   void expect(const store::Timer& entry);
   // Appends the entry for the schedule on `subject`, which is already stored as `seq`. If the store refuses it, run() retries.
   void stored(const StreamSetup& setup, std::string_view subject, uint64_t seq, int64_t at_ns);
+  // A client has repeated the schedule that is stored as `seq`. A crash may have cut its write before the entry, which this
+  // then appends. Returns the ticket that the acknowledgement must also wait for.
+  Result<store::Ticket> complete(const StreamSetup& setup, uint64_t seq, int64_t now_ns);
   // A client's message that is no schedule was stored on `subject`, which ends the schedule there. Returns the sequence of that
   // schedule; 0: there was none.
   uint64_t replaced(const StreamSetup& setup, std::string_view subject);
@@ -86,6 +91,11 @@ class Schedules {
     static Entry of(const store::StoredMessage& message);
   };
 
+  Result<store::Ticket> append_entry(const StreamSetup& setup, std::string_view subject,
+                                     uint64_t seq, int64_t at_ns);
+  // Nothing if the headers describe no valid schedule.
+  std::optional<ScheduleTime> first_run(const PublishHeaders& asks, int64_t stored_ns,
+                                        int64_t now_ns);
   bool fire(const StreamSetup& setup, const Entry& entry, int64_t now_ns, Sink& sink);
   // Sets `bytes` to the size of the message.
   Sent send(const StreamSetup& setup, const store::StoredMessage& schedule, std::string_view next,

@@ -412,8 +412,6 @@ Result<Receipt> FileStore::append_group(StreamId id, std::span<const NewMessage>
     return put(record, {}, &batch, verdict.value().again, patience);
   };
   const auto put_all = [&]() -> Result<uint64_t> {
-    for (size_t i = 0; timers != nullptr && i < messages.size(); ++i)
-      if (messages[i].timer != nullptr) PIPIT_TRY(put_timer(messages[i], first + i));
     for (size_t i = 0; i < messages.size(); ++i) {
       const bool absent = messages[i].absent;
       auto verdict = absent ? Result<Verdict>(Verdict()) : judge(stream, messages[i], patience);
@@ -421,7 +419,7 @@ Result<Receipt> FileStore::append_group(StreamId id, std::span<const NewMessage>
       Record record = record_of(stream, first + i, messages[i], verdict.value().evicts, clock_);
       if (absent) record.kind = RecordKind::skip;
       if (!packed.empty()) use_packed(record, packed[i]);
-      if (group || messages[i].needs_earlier || timers != nullptr) {
+      if (group || messages[i].needs_earlier) {
         record.group_first = first;
         record.group_last = last;
       }
@@ -429,6 +427,9 @@ Result<Receipt> FileStore::append_group(StreamId id, std::span<const NewMessage>
       if (!put) return put.take_error();
       receipt = put.value();
     }
+    // A timer replaces that of an older message, which a crash must not do without the new message.
+    for (size_t i = 0; timers != nullptr && i < messages.size(); ++i)
+      if (messages[i].timer != nullptr) PIPIT_TRY(put_timer(messages[i], first + i));
     if (stream.untrimmed || stream.settings.discard_new) return uint64_t{0};
     return over_limits(stream, ~size_t{0}, patience);
   };

@@ -132,7 +132,7 @@ struct NewMessage {
   Patience patience = Patience::wait;
   // A full disk stores it in the space that is reserved for deletions. The caller must leave most of that space to them.
   bool uses_reserve = false;
-  // Only for a FileStore. The timer precedes the message in the same write, so both commit or both fail. All timers of
+  // Only for a FileStore. The timer follows the message in the same write, so both commit or both fail. All timers of
   // a group belong to one stream.
   const Timer* timer = nullptr;
 };

@@ -188,9 +188,24 @@ void Stream::take(const HostMessage& message, store::Patience patience) {
     take_later(message);
 }
 
+Verdict Stream::check(Publish& publish, uint64_t failures) {
+  Verdict verdict = ingest_.check(*setup_, publish, failures);
+  if (verdict.kind != Verdict::Kind::duplicate || setup_->schedules == 0 ||
+      setup_->ack_when == AckWhen::at_once || publish.asks[PublishHeader::schedule].empty())
+    return verdict;
+  const auto entry = schedules_.complete(*setup_, verdict.seq, shard_.clock().system_ns());
+  if (entry) {
+    verdict.ticket = std::max(verdict.ticket, entry.value());
+    shard_.tend_at(*this, schedules_wanted());
+  } else {
+    verdict = {Verdict::Kind::refused, 0, store_error(entry.error())};
+  }
+  return verdict;
+}
+
 Schedules::Sent Stream::append(Publish& publish) {
   const uint64_t failures = shard_.progress().failures();
-  Verdict verdict = ingest_.check(*setup_, publish, failures);
+  Verdict verdict = check(publish, failures);
   if (verdict.kind == Verdict::Kind::refused) {
     // The messages of an outbox reach the hub in no other way.
     if (publish.reply.empty() && (is_outbox() || (verdict.is_undecided && !publish.by_stream)))

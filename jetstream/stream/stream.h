@@ -150,8 +150,9 @@ class Stream final : public Receiver, private Schedules::Sink {
   // `fault`: why its message was not stored; null: it is safe.
   void continue_rollup(const Error* fault);
   void end_rollup();
-  store::Ticket latest_ticket();
 
+  // Ingest::check(), which also completes a repeated schedule.
+  Verdict check(Publish& publish, uint64_t failures);
   Schedules::Sent append(Publish& publish);
   // Where a message was stored; `seq` 0: its sequence is taken, it is not kept.
   Result<store::Receipt> put(Publish& publish, const Verdict& verdict, uint64_t failures,

@@ -42,7 +42,7 @@ void Stream::store_fast(Publish& publish, FastBatch& batch, const FastReply& sai
     proto::remove_header(headers, kRequiredLevelHeader);
     publish.headers = headers;
   }
-  const Verdict verdict = ingest_.check(*setup_, publish, failures);
+  const Verdict verdict = check(publish, failures);
   if (verdict.kind == Verdict::Kind::refused) return refuse_fast(batch, said, reply, verdict.error);
   const auto await_commit = [&](const store::Receipt& receipt, const FastAnswers& answers,
                                 AckTexts texts) {

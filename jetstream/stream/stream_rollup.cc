@@ -14,6 +14,14 @@
 #include "jetstream/stream/stream.h"
 
 namespace pipit::js {
+namespace {
+
+store::Ticket latest_ticket(const StreamSetup& setup) {
+  const auto state = setup.store->state_now(setup.id);
+  return state ? state.value().ticket : 0;
+}
+
+}  // namespace
 
 void Stream::begin_rollup(const Publish& publish, const store::Receipt& receipt,
                           const StoredPlace& place) {
@@ -41,7 +49,7 @@ void Stream::continue_rollup(const Error* fault) {
     if (life.expired()) return;
     if (!deleted) rollup_->unfinished = deleted.error();
     expect_removals();
-    shard_.when_settled(setup_->ack_when, latest_ticket(), resume);
+    shard_.when_settled(setup_->ack_when, latest_ticket(*setup_), resume);
   };
   shard_.reader().read(shard_.home(), [setup = setup_, pattern = rollup_->pattern,
                                        seq = rollup_->seq, from = uint64_t{0},
@@ -65,7 +73,7 @@ void Stream::end_rollup() {
     count_deletion(publish,
                    setup_->store->roll_up(setup_->id, filter_of(rollup->pattern), rollup->seq),
                    receipt);
-  receipt.through = std::max(receipt.through, latest_ticket());
+  receipt.through = std::max(receipt.through, latest_ticket(*setup_));
   publish.subject = rollup->message.subject;
   publish.reply = rollup->message.reply;
   publish.headers = rollup->message.headers;
@@ -77,11 +85,6 @@ void Stream::end_rollup() {
   if (!closed_) shard_.tend_at(*this, rollup_notes_.next_at());
   // Deliver now, because the next deferred publish may start another long rollup.
   if (!closed_) deliver();
-}
-
-store::Ticket Stream::latest_ticket() {
-  const auto state = setup_->store->state_now(setup_->id);
-  return state ? state.value().ticket : 0;
 }
 
 }  // namespace pipit::js

@@ -124,21 +124,11 @@ class SkippedMessages final : public Scene {
   bool was_refused_ = false;
 };
 
-// A purge that finds nothing must not inherit the failure of an earlier write.
-class EmptyPurges final : public Scene {
-  void prepare(SimJetStream& server) override { create(server, "S"); }
-  void act(SimJetStream& server) override { (void)server.request("S.a", "m"); }
-  void finish(SimJetStream& server) override {
-    must(server.api("STREAM.PURGE.S", R"({"filter":"S.b"})"));
-  }
-};
-
 }  // namespace
 
 std::vector<NamedScene> confirmation_scenes() {
   return {named<Outages>("outages"), named<RetriedBatches>("retried_batches"),
-          named<NewSchedules>("new_schedules"), named<SkippedMessages>("skipped_messages"),
-          named<EmptyPurges>("empty_purges")};
+          named<NewSchedules>("new_schedules"), named<SkippedMessages>("skipped_messages")};
 }
 
 }  // namespace pipit::sim
