@@ -222,6 +222,7 @@ ApiOutcome Api::stream_purge(ApiCall& call) {
   const auto before = stream->store->committed(stream->id);
   uint64_t count = 0;
   const auto purge = [&]() -> Result<store::Ticket> {
+    const auto earlier = stream->store->state_now(stream->id);
     const auto purged = stream->store->purge(stream->id, filter, request.seq, request.keep);
     if (!purged) return purged.error();
     count = purged.value().seq;
@@ -233,7 +234,9 @@ ApiOutcome Api::stream_purge(ApiCall& call) {
       if (const auto skipped = stream->store->skip(stream->id, request.seq - 1, 0); skipped)
         return skipped.value().ticket;
     // If the purge removed nothing, an uncommitted write of this stream may have done so first.
-    return count > 0 ? purged.value().ticket : state ? state.value().ticket : 0;
+    // After a rollback, only the earlier state names that write.
+    if (count > 0) return purged.value().ticket;
+    return std::max(earlier ? earlier.value().ticket : 0, state ? state.value().ticket : 0);
   };
   call.state.awaited.add(purge(), stream->ack_when);
   pending_.set(call.state, kRemovesMessages);
