@@ -173,8 +173,7 @@ void MqttConnection::end_moves(Subscribing& subscribing, const Result<void>& res
         if (const SubscriptionRecord* const sub = subscriptions_.find(sid))
           fall_back(filters_.of(*sub), *kept);
     }
-    kept->is_new = false;
-    kept->fallback_qos = 2;
+    kept->confirm();
   }
   if (is_changed) queue_->save_session(nullptr);
   for (const Subscribing::One& one : subscribing.filters)

@@ -13,6 +13,7 @@
 #include <vector>
 
 #include "jetstream/runtime/publish_results.h"
+#include "pipit/result.h"
 #include "protocol/message.h"
 #include "protocol/mqtt/queue_name.h"
 #include "server/broker/mqtt_subjects.h"

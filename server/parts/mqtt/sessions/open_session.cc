@@ -243,6 +243,9 @@ void OpenSession::drop_changes() {
 void OpenSession::finish_step() {
   const std::unique_ptr<Saved> saved = std::move(saved_);
   session_->is_unsaved = !saved->queue_result.ok() || !saved->record_result.ok();
+  // Each SUBSCRIBE adds a step, so the last step has saved them all.
+  if (!session_->is_unsaved && steps_.size() == 1)
+    for (const SessionSubscription* const sub : affected()) sub->confirm();
   realm_.sessions().confirm(session_->client_id, session_->remakes);
   if (steps_.front().change == nullptr)
     realm_.sessions().set_weight(session_->client_id, weight_of(*session_));

@@ -35,7 +35,7 @@ struct SessionSubscription {
   // The filter is a shared "a/#", and the user may not read "a". Not stored: each connection finds it out.
   mutable bool without_parent : 1 = false;
   // What remains of the subscription if the save for its SUBSCRIBE fails: nothing if it is new, and otherwise at most this
-  // QoS. They are reset by SUBACK, so they outlive a connection that closes before it. Not stored.
+  // QoS. A successful save or a SUBACK calls confirm(). Not stored.
   mutable bool is_new : 1 = false;
   mutable uint8_t fallback_qos : 2 = 2;
   // The subscription ignores messages up to this sequence of $MQTT_msgs, which were queued for
@@ -43,6 +43,10 @@ struct SessionSubscription {
   mutable uint64_t after_seq = 0;
   mutable int64_t since_ns = 0;  // Unix time; for what catch_up() copies
 
+  void confirm() const {
+    is_new = false;
+    fallback_qos = 2;
+  }
   bool operator==(const SessionSubscription&) const = default;
 };
 struct ByFilter {
