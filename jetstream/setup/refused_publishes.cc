@@ -20,6 +20,8 @@ void RefusedPublishes::count(const ApiError& error, Instant now) {
   Each& each = each_[static_cast<size_t>(why(error))];
   each.count.fetch_add(1, std::memory_order_relaxed);
   each.last_ns.store(now.ns(), std::memory_order_relaxed);
+  if (cause_of(error.err_code, error.description) == Cause::subject_limit)
+    subject_limit_ns_.store(now.ns(), std::memory_order_relaxed);
 }
 
 }  // namespace pipit::js

@@ -29,6 +29,10 @@ class RefusedPublishes {
   uint64_t of(Why why) const { return at(why).count.load(std::memory_order_relaxed); }
   // Returns the time of the latest rejection for this reason, or none.
   Instant last(Why why) const { return Instant(at(why).last_ns.load(std::memory_order_relaxed)); }
+  // Returns the time of the latest rejection by max_msgs_per_subject, or none. These count as Why::other.
+  Instant last_for_subject_limit() const {
+    return Instant(subject_limit_ns_.load(std::memory_order_relaxed));
+  }
 
  private:
   struct Each {
@@ -38,6 +42,7 @@ class RefusedPublishes {
   const Each& at(Why why) const { return each_[static_cast<size_t>(why)]; }
 
   std::array<Each, kWhys> each_;
+  std::atomic<int64_t> subject_limit_ns_{0};
 };
 
 }  // namespace pipit::js

@@ -24,41 +24,25 @@ using Show = HealthReason::Show;
 
 // Both certificate kinds have the same name, so that an alert does not clear when the certificate
 // expires.
-constexpr auto kKindNames = std::to_array<std::string_view>({"store",
-                                                             "stream_not_opened",
-                                                             "front_not_ready",
-                                                             "reactor_hung",
-                                                             "disk_hung",
-                                                             "disk_full_soon",
-                                                             "storage_limit",
-                                                             "memory_limit",
-                                                             "stream_full",
-                                                             "damaged",
-                                                             "part_failed",
-                                                             "no_connections",
-                                                             "certificate",
-                                                             "link_lost",
-                                                             "front",
-                                                             "stopped",
-                                                             "will_miss",
-                                                             "dead_letters_refused",
-                                                             "disk_full_later",
-                                                             "link_lost",
-                                                             "outbox_stalled",
-                                                             "copy_stalled",
-                                                             "unread",
-                                                             "slower",
-                                                             "gave_up",
-                                                             "dead_letters",
-                                                             "key_stuck",
-                                                             "cut_off",
-                                                             "failed_logins",
-                                                             "certificate",
-                                                             "import_outdated",
-                                                             "import_leftover",
-                                                             "leftover_consumer",
-                                                             "declared_stream",
-                                                             "reload"});
+constexpr auto kKindNames =
+    std::to_array<std::string_view>({"store",           "stream_not_opened",
+                                     "front_not_ready", "reactor_hung",
+                                     "disk_hung",       "disk_full_soon",
+                                     "storage_limit",   "memory_limit",
+                                     "stream_full",     "damaged",
+                                     "part_failed",     "no_connections",
+                                     "certificate",     "link_lost",
+                                     "front",           "stopped",
+                                     "will_miss",       "dead_letters_refused",
+                                     "disk_full_later", "link_lost",
+                                     "outbox_stalled",  "copy_stalled",
+                                     "subject_full",    "unread",
+                                     "slower",          "gave_up",
+                                     "dead_letters",    "key_stuck",
+                                     "cut_off",         "failed_logins",
+                                     "certificate",     "import_outdated",
+                                     "import_leftover", "leftover_consumer",
+                                     "declared_stream", "reload"});
 static_assert(kKindNames.size() == static_cast<size_t>(HealthKind::reload) + 1);
 
 constexpr uint64_t kFailedLogins = 30;  // from one address in ten minutes
@@ -224,6 +208,13 @@ void judge_streams(const HealthFigures& now, std::vector<HealthReason>& reasons)
       say(HealthKind::stream_full, name_text(stream.name) + " is full and refuses messages",
           count_text(stream.refused[2], "message was", "messages were") + " refused so far.",
           "Raise its limits, or let it remove its oldest messages (discard: old).");
+    if (now.now_ns - stream.subject_full_ns < now.minute_ns)
+      say(HealthKind::subject_full,
+          "A subject of " + name_text(stream.name) + " is full and refuses messages",
+          "It has reached max_msgs_per_subject. `nats stream subjects` counts the messages of each "
+          "subject.",
+          "Unless the quota is intended, raise max_msgs_per_subject, or remove it together with "
+          "discard_new_per_subject.");
     if (!stream.refused_queue.empty())
       say(HealthKind::dead_letters_refused,
           name_text(stream.name) + " refuses the dead letters of " +

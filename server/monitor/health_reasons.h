@@ -42,6 +42,7 @@ struct HealthReason {
     link_lost_with_outbox,  // as link_lost, but its messages are stored
     outbox_stalled,         // the hub does not accept an outbox's messages
     copy_stalled,           // a mirror or source fails
+    subject_full,           // a subject of this stream refuses messages
     unread,                 // no client reads from a consumer
     slower,                 // a consumer is slower than its stream
     gave_up,                // messages of a consumer have reached max_deliver

@@ -91,6 +91,7 @@ struct StreamSample {
   uint64_t lost = 0;                  // messages that the disk has damaged
   std::array<uint64_t, 5> refused{};  // publishes, by js::RefusedPublishes::Why
   int64_t refused_full_ns = 0;        // when a publish last failed because the stream was full
+  int64_t subject_full_ns = 0;        // the same for a subject whose limit exceeds 1
   StreamOwner owner = StreamOwner::none;
   // A queue whose dead letters this stream can never accept, and the cause. Empty if a
   // ConsumerSample already reports that.

@@ -235,6 +235,29 @@ def full_streams():
         await_end(server, "stream_full")
 
 
+def full_subjects() -> None:
+    """A limit of 1 is a lock, which needs no attention."""
+    with start() as server, NatsClient(server.port()) as client:
+        for name, limit in (("LOCK", 1), ("S", 2)):
+            add_stream(client, name, max_msgs_per_subject=limit, discard="new", discard_new_per_subject=True)
+            publish(client, name, limit)
+
+        def overfill() -> None:
+            for name in ("LOCK", "S"):
+                check("per subject exceeded" in str(publish(client, name)))
+
+        def warned_streams() -> list[str]:
+            overfill()
+            return [each["stream"] for each in server.json("/overviewz")["reasons"]]
+
+        reason = await_reason(server, "subject_full", "attention", cause=overfill)
+        check("max_msgs_per_subject" in reason["todo"] and "discard: old" not in reason["todo"], reason)
+        wait_until(lambda: warned_streams() == ["S"])
+        told = server.json("/overviewz?view=stream&account=$G&stream=S")["list"]["streams"][0]
+        equal(list(told["refused"]), ["other"])
+        await_end(server, "subject_full")
+
+
 def storage_limits():
     """The advice names the limit that is reached."""
     limits = CONFIG.replace('js"', 'js", max_file_store: 10000, max_memory_store: 10000')
@@ -624,7 +647,7 @@ def a_device_that_sleeps():
 
 tap([(case.__name__.replace("_", " "), case) for case in (
     consumers_that_do_not_read, consumers_that_are_too_slow, messages_that_are_given_up,
-    jobs_that_fail_or_hold_others, held_jobs_that_nobody_reads, full_streams, storage_limits,
+    jobs_that_fail_or_hold_others, held_jobs_that_nobody_reads, full_streams, full_subjects, storage_limits,
     consumers_among_many_that_are_further_behind, the_log_without_a_monitoring_port,
     clients_that_are_cut_off, failed_logins, no_room_for_clients, no_open_files_left, damaged_messages,
     configurations_that_are_not_taken, certificates_that_end, a_stream_that_cannot_be_opened, a_full_disk,

@@ -26,9 +26,8 @@ namespace {
 using ConsumerTrouble = ConsumerSample::Trouble;
 using Why = js::RefusedPublishes::Why;
 
-// The date of the latest refusal for this reason; 0: there was none.
-int64_t refused_ns(const js::StreamSetup& stream, Why why) {
-  const Instant at = stream.refused->last(why);
+// The Unix time of a refusal; 0: there was none.
+int64_t refused_ns(Instant at) {
   return at ? net::unix_clock_ns() - (Instant(net::monotonic_clock_ns()) - at) : 0;
 }
 
@@ -78,7 +77,10 @@ StreamSample figures_of(const js::StreamSetup& stream, const js::store::StreamSt
   f.memory = config.storage == js::StorageKind::memory;
   for (size_t i = 0; i < f.refused.size(); ++i)
     f.refused[i] = stream.refused->of(static_cast<Why>(i));
-  f.refused_full_ns = refused_ns(stream, Why::stream_limit);
+  f.refused_full_ns = refused_ns(stream.refused->last(Why::stream_limit));
+  // A limit of 1 serves as a lock, whose refusals are expected.
+  f.subject_full_ns =
+      config.max_msgs_per_subject > 1 ? refused_ns(stream.refused->last_for_subject_limit()) : 0;
   if (const auto ranges = stream.store->lost(stream.id))
     for (const js::store::SequenceRange range : ranges.value())
       // A lost first message has moved first_seq past itself.
@@ -426,7 +428,7 @@ StoreSample StreamWatch::look(const js::JetStream& jetstream, const StreamsWante
       stream.account = account;
       find_refused_queue(*seen.stream, of_account, stream);
       look_at(seen, stream, candidates, now);
-      if (const int64_t at_ns = refused_ns(*seen.stream, Why::storage_limit);
+      if (const int64_t at_ns = refused_ns(seen.stream->refused->last(Why::storage_limit));
           at_ns > all.storage_refusal.at_ns) {
         const js::AccountLimits limits = manager->settings().account_limits();
         all.storage_refusal = {at_ns, account, stream.name, stream.memory,
@@ -458,7 +460,8 @@ StoreSample StreamWatch::look(const js::JetStream& jetstream, const StreamsWante
     all.add(*each);
     if (each->owner == StreamOwner::outbox) all.outboxes.push_back(*each);
     if (each->lost > 0 || !each->refused_queue.empty() ||
-        (each->discard_new && now_ns - each->refused_full_ns < minute_ns_))
+        (each->discard_new &&
+         now_ns - std::max(each->refused_full_ns, each->subject_full_ns) < minute_ns_))
       all.troubled.push_back(*each);
   }
   keep_first(streams, wanted.streams, [](const auto& a, const auto& b) { return by_size(*a, *b); });
