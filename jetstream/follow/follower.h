@@ -55,6 +55,7 @@ struct FollowReport {
       {};  // why the latest messages could not be read or stored; empty: they were
   // One of RemoteConsumerName::former() that the origin still has, and that no server reads; empty: none.
   std::string former_consumer = {};
+  uint64_t caught_up_seq = 0;  // RemoteOrigin::caught_up_seq(), once that message is committed
 };
 
 class Follower : public std::enable_shared_from_this<Follower> {

@@ -21,6 +21,10 @@ bool Follower::step_remote() {
     remote_->begin(std::move(start).value());
     begun_ = true;
   }
+  if (left_.empty()) {
+    const std::lock_guard lock(mutex_);
+    report_.caught_up_seq = remote_->caught_up_seq();
+  }
   // A new consumer has to wait for left_: a mirror would skip it, and a source note it for another life of the origin.
   const bool is_open =
       !left_.empty() ||

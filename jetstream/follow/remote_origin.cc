@@ -121,6 +121,7 @@ void RemoteOrigin::log(Settings::Say level, const std::string& text) const {
 }
 
 void RemoteOrigin::begin(Start start) {
+  caught_up_seq_ = 0;
   start_ = std::move(start);
   last_ = start_.seq > 0 ? start_.seq - 1 : 0;
   // The origin refuses a new deliver subject for a durable consumer while the old one has a subscriber.
@@ -552,6 +553,7 @@ void RemoteOrigin::read(std::vector<store::StoredMessage>& out, size_t messages,
     if (is_passed) continue;
     on_progress(false);
     last_ = arrival->message.seq;
+    if (pending_ == 0) caught_up_seq_ = last_;
     start_.has_copied = true;
     start_.last_read = {arrival->message.ts_ns, consumer_ns_};
     taken += arrival->message.subject.size() + arrival->message.headers.size() +

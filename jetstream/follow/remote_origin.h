@@ -73,7 +73,9 @@ class RemoteOrigin {
 
   const std::optional<ApiError>& error() const;
   uint64_t pending() const { return pending_; }  // messages after the last one read
-  uint64_t next() const { return last_ + 1; }    // the first sequence that was not read yet
+  // The latest message read that was the origin's newest one when it was sent; 0: none since begin().
+  uint64_t caught_up_seq() const { return caught_up_seq_; }
+  uint64_t next() const { return last_ + 1; }  // the first sequence that was not read yet
   LastRead last_read() const { return start_.last_read; }
   const std::string& leftover() const { return leftover_; }                // as in FollowReport
   const std::string& former_consumer() const { return former_consumer_; }  // the same
@@ -144,7 +146,7 @@ class RemoteOrigin {
   uint64_t last_ = 0;  // the origin's sequence of the last message read
   // The last delivery of the open consumer, by its own count and by the origin's.
   uint64_t consumed_ = 0, consumed_seq_ = 0;
-  uint64_t pending_ = 0;
+  uint64_t pending_ = 0, caught_up_seq_ = 0;
   std::vector<std::string> asks_;  // reply subjects of flow control requests
   std::vector<std::string> acks_;  // work queue only: ack subjects of the messages read
   std::optional<ApiError> error_;

@@ -12,6 +12,7 @@ namespace {
 
 constexpr size_t kHistoryListed = 512;  // sequences for one batch
 constexpr uint64_t kShortRange = 4096;  // sequences
+constexpr uint64_t kProbedRange = 64;   // sequences
 
 constexpr int64_t kStepNs = 5'000'000;
 
@@ -48,16 +49,22 @@ class HistoryRead::Work {
   // True: batch() is complete. A search that is complete costs nothing when it is run again.
   Result<bool> run(RangeSearch::Now now) {
     const int64_t deadline_ns = now() + kStepNs;
-    if (!before_gap_) {
+    if (batch_.gaps.empty()) {
       if (auto done = older_.run(now, deadline_ns); !done || !done.value()) return done;
       if (!query_.backwards && older_.found().size() <= kHistoryListed)
         if (auto done = newer_.run(now, deadline_ns); !done || !done.value()) return done;
       PIPIT_TRY(read(batch_));
-      if (!before_gap_) return true;
+      PIPIT_TRY(begin_gaps());
     }
-    auto done = before_gap_->run(now, deadline_ns);
-    batch_.has_gap = before_gap_->found().empty();
-    return done;
+    if (before_gap_) {
+      if (auto done = before_gap_->run(now, deadline_ns); !done || !done.value()) return done;
+      if (!before_gap_->found().empty()) batch_.previous = before_gap_->found().front();
+    }
+    while (next_range_ < end_range_) {
+      PIPIT_TRY(examine_next_ranges());
+      if (now() > deadline_ns) break;
+    }
+    return next_range_ >= end_range_;
   }
   HistoryBatch& batch() { return batch_; }
 
@@ -78,7 +85,7 @@ class HistoryRead::Work {
     batch.is_at_end = is_all && done == listed.size();
     batch.through =
         batch.is_at_end ? std::max(snapshot_->through(), query_.position) : listed[done - 1];
-    return find_gap(query_.count > 0 ? batch.previous : query_.position, batch);
+    return {};
   }
 
   Result<void> add(uint64_t seq, HistoryBatch& batch) {
@@ -95,18 +102,23 @@ class HistoryRead::Work {
       PIPIT_TRY(add(listed.back(), batch));
     if (!listed.empty()) batch.previous = listed.back();
     std::ranges::reverse(batch.messages);
+    batch.through = std::min(query_.position, snapshot_->through());
     return {};
   }
 
   // Whether the stream has every sequence after `after`, up to `last`. A count may walk a whole segment, or a whole
-  // stream in memory, so short ranges are listed.
+  // stream in memory, so short ranges are listed. A first, small list suffices where many are missing.
   Result<bool> has_all_between(uint64_t after, uint64_t last) {
     if (last <= after) return true;
     const uint64_t wanted = last - after;
-    if (wanted <= kShortRange) {
-      const auto all = snapshot_->list({}, after + 1, static_cast<size_t>(wanted));
+    for (const uint64_t most : {kProbedRange, kShortRange}) {
+      const uint64_t count = std::min(wanted, most);
+      const auto all =
+          snapshot_->list_range({}, {after + 1, after + count}, static_cast<size_t>(count));
       if (!all) return all.error();
-      return all.value().size() == wanted && all.value().back() == last;
+      if (all.value().size() < count) return false;
+      if (count == wanted) return true;
+      if (wanted > kShortRange) break;
     }
     const auto from_first = snapshot_->count({}, after + 1),
                behind = snapshot_->count({}, last + 1);
@@ -115,38 +127,59 @@ class HistoryRead::Work {
     return from_first.value() - behind.value() == wanted;
   }
 
-  Result<void> find_last_gap(HistoryBatch& batch) {
-    const auto has_all = has_all_between(batch.messages.front().seq, batch.through);
-    if (!has_all) return has_all.error();
-    if (has_all.value()) return {};
-    batch.last_gap = batch.through;
-    // A long range is assumed to contain the gap, to save a search.
-    for (auto at = batch.messages.rbegin();
-         at != batch.messages.rend() && batch.last_gap - at->seq <= kShortRange; ++at) {
-      const auto is_complete = has_all_between(at->seq, batch.last_gap);
-      if (!is_complete) return is_complete.error();
-      if (!is_complete.value()) break;
-      batch.last_gap = at->seq - 1;
-    }
+  // False if the limit is for each of several subjects, or messages have their own times to live.
+  bool removes_oldest_first() const {
+    const StreamConfig& config = stream_.config;
+    return !config.allow_msg_ttl && (config.max_msgs_per_subject <= 0 || !filter_.literal.empty());
+  }
+
+  // Whether an older matching message is still there, which limits would have removed first. `range` indexes HistoryBatch::gaps.
+  bool follows_kept_message(size_t range) const {
+    const uint64_t previous = range == 0 ? batch_.previous : batch_.messages[range - 1].seq;
+    return removes_oldest_first() && previous != 0 && previous >= query_.origin.first_seq;
+  }
+
+  // Whether the ranges from `first` to `last` have every sequence whose absence could be a gap.
+  Result<bool> are_complete(size_t first, size_t last) {
+    const uint64_t start = query_.count > 0 ? batch_.previous : query_.position;
+    uint64_t after = first == 0 ? start : batch_.messages[first - 1].seq;
+    if (follows_kept_message(first)) after = std::max(after, query_.origin.known_through);
+    return has_all_between(
+        after, last < batch_.messages.size() ? batch_.messages[last].seq - 1 : batch_.through);
+  }
+
+  Result<void> begin_gaps() {
+    batch_.gaps.resize(batch_.messages.size() + 1);
+    if (!query_.wants_gaps) return {};
+    next_range_ = 1;
+    stride_ = end_range_ = query_.backwards ? batch_.messages.size() : batch_.gaps.size();
+    if (query_.backwards) return {};
+    const auto is_complete = are_complete(0, 0);
+    if (!is_complete) return is_complete.error();
+    if (is_complete.value()) return {};
+    next_range_ = 0;
+    stride_ = 1;
+    if (removes_oldest_first() && !query_.wants_previous && query_.count == 0)
+      before_gap_.emplace(*snapshot_, filter_, store::SequenceRange{1, query_.position}, Want::last,
+                          1);
     return {};
   }
 
-  // Limits remove the oldest messages first. So nothing is missing while an older matching message is still there, unless
-  // the limit is for each of several subjects, or messages have their own times to live.
-  Result<void> find_gap(uint64_t after, HistoryBatch& batch) {
-    const StreamConfig& config = stream_.config;
-    const bool in_any_order =
-        config.allow_msg_ttl || (config.max_msgs_per_subject > 0 && filter_.literal.empty());
-    if (!in_any_order && batch.previous != 0) return {};
-    if (in_any_order && !batch.messages.empty()) PIPIT_TRY(find_last_gap(batch));
-    const uint64_t last = batch.messages.empty() ? batch.through : batch.messages.front().seq - 1;
-    const auto is_complete = has_all_between(after, last);
+  // Examines many ranges at once while they are complete, and bisects them otherwise.
+  Result<void> examine_next_ranges() {
+    stride_ = std::min(stride_, end_range_ - next_range_);
+    const auto is_complete = are_complete(next_range_, next_range_ + stride_ - 1);
     if (!is_complete) return is_complete.error();
-    if (is_complete.value()) return {};
-    if (!in_any_order && !query_.wants_previous)
-      before_gap_.emplace(*snapshot_, filter_, store::SequenceRange{1, after}, Want::last, 1);
-    else
-      batch.has_gap = true;
+    if (is_complete.value()) {
+      next_range_ += stride_;
+      stride_ *= 2;
+    } else if (stride_ > 1) {
+      stride_ /= 2;
+    } else {
+      batch_.gaps[next_range_] =
+          follows_kept_message(next_range_) ? HistoryGap::undecided : HistoryGap::possible;
+      ++next_range_;
+    }
     return {};
   }
 
@@ -158,6 +191,9 @@ class HistoryRead::Work {
   std::optional<RangeSearch> before_gap_;  // for a match that shows that the gap had none
   HistoryBatch batch_;
   size_t bytes_ = 0;
+  size_t next_range_ = 0,
+         end_range_ = 0;  // the entries of batch_.gaps that are still to be examined
+  size_t stride_ = 1;     // how many of them are examined next
 };
 
 HistoryRead::HistoryRead(SetupRef stream, HistoryQuery query)

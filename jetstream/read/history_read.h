@@ -17,6 +17,14 @@
 
 namespace pipit::js {
 
+// What a copy knows about its origin's limits. The copy skips the messages that the origin removes before they are copied, and
+// may keep older ones for a while. The defaults describe a stream that is no copy.
+struct OriginRemovals {
+  uint64_t first_seq = 0;  // the origin has no message before it
+  // If a limit has removed a message up to this sequence, each older message of its subject precedes `first_seq` or has left the copy.
+  uint64_t known_through = UINT64_MAX;
+};
+
 struct HistoryQuery {
   std::string subject;  // may have wildcards
   // Hides the messages for whose subject it returns false. If it is null, all are visible.
@@ -27,9 +35,18 @@ struct HistoryQuery {
   // If set, the batch ends at `position`, and keeps the newest messages if not all fit.
   bool backwards = false;
   bool wants_previous = true;
+  bool wants_gaps = true;
   size_t max_bytes = 0;  // the message that reaches this size is the last one
   // Not 0: in place of `position`, the batch starts with the first message from this Unix time on.
   int64_t since_ns = 0;
+  OriginRemovals origin = {};
+};
+
+// Whether limits may have removed matching messages from a range. A stream does not remember the subjects of removed messages.
+enum class HistoryGap : uint8_t {
+  none,
+  possible,
+  undecided,  // the range lacks sequences beyond OriginRemovals::known_through
 };
 
 struct HistoryBatch {
@@ -37,11 +54,9 @@ struct HistoryBatch {
   uint64_t previous = 0;   // the matching message before them; 0: none, or not wanted
   uint64_t through = 0;    // no other matching message follows them up to this sequence
   bool is_at_end = false;  // `through` was the end of the stream
-  // The stream has removed messages that may have come before the first one. It does not remember their subjects.
-  bool has_gap = false;
-  // Where the last such gap after the first message ends; 0: there is none. A reader that skips the messages that it has
-  // seen still learns of it.
-  uint64_t last_gap = 0;
+  // One entry for the range before each message, and a last one for the rest up to `through`. A backward read examines only the
+  // ranges between its messages.
+  std::vector<HistoryGap> gaps;
   uint64_t position = 0;  // that of the query, or the one that was found for its `since_ns`
 };
 

@@ -87,8 +87,8 @@ TEST_CASE_FIXTURE(ColdStream,
     if (!read) return std::string("unfinished");
     if (!read->ok()) return std::string(read->error().code == Errc::io ? "" : "another error");
     const HistoryBatch& batch = read->value();
-    std::string all = std::to_string(batch.through) + (batch.has_gap ? " gap " : " ") +
-                      std::to_string(batch.last_gap);
+    std::string all = std::to_string(batch.through);
+    for (const HistoryGap gap : batch.gaps) all += gap == HistoryGap::none ? " " : " gap ";
     for (const store::StoredMessage& message : batch.messages) all += message.payload;
     return all;
   });

@@ -254,6 +254,28 @@ def a_gap_between_messages():
         equal([events.fields().get("event") for _ in range(5)], [None, None, "gap", None, None])
 
 
+def each_gap_of_a_batch() -> None:
+    """Where messages may leave in any order, exactly those after a missing sequence report a gap."""
+    for storage in ("file", "memory"):
+        with started(OPEN) as server, log_in(server) as boss:
+            create(boss, storage=storage, allow_msg_ttl=True)
+            last, expected = 0, []
+            for others, has_gap in ((0, False), (1, True), (1, True), (0, False), (100, False), (100, True), (2, False),
+                                    (4200, True), (4200, False), (1, True), (0, False)):
+                if others:
+                    store(boss, "chat.b", *range(others))
+                if has_gap:
+                    api(boss, "STREAM.MSG.DELETE.CHAT", {"seq": last + others, "no_erase": True})
+                store(boss, "chat.a", "text")
+                last += others + 1
+                expected.append((last, has_gap))
+            messages = take(follow(server, "AFTER.0.chat.a"), len(expected))
+            equal([(each.seq, bool(each.gap)) for each in messages], expected)
+            answer = older(boss, "99999.50.chat.a")
+            equal([(each["seq"], each.get("gap", False)) for each in answer["messages"]], expected)
+            equal([answer["through"], older(boss, "7.1.chat.none")["through"]], [last, 6])
+
+
 def a_stream_comes_and_goes():
     with started(OPEN) as server, log_in(server) as boss:
         reader = follow(server, "LAST.0.chat.a")
@@ -592,6 +614,6 @@ if __name__ == "__main__":
          stored_messages_then_new_ones, a_publisher_cannot_forge, permissions, accounts, reloads, removed_messages,
          a_stream_comes_and_goes, a_stream_is_restored, a_restart, copies, a_maximum_ends_it, scrolling_back,
          readers_join_while_messages_come, the_caught_up_marker, a_slow_reader_gets_the_marker_when_it_lacks_nothing,
-         other_rooms_are_no_gap, a_gap_between_messages, many_readers_of_one_client,
+         other_rooms_are_no_gap, a_gap_between_messages, each_gap_of_a_batch, many_readers_of_one_client,
          the_limit_of_tokens_is_for_the_inner_subject,
          a_slow_reader_has_no_write_deadline, a_slow_reader_loses_nothing, formats_of_events, faults_of_the_configuration])

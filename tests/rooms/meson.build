@@ -43,7 +43,7 @@ foreach name : ['configured_streams', 'origins'] + (tls_found ? ['bans'] : [])
     env: python_env, suite: ['process', 'rooms'], protocol: 'tap', timeout: 120)
 endforeach
 if not sanitized and tls_found
-  foreach name : ['fronts', 'front_history', 'front_copies', 'front_slow_link', 'presence_fronts']
+  foreach name : ['fronts', 'front_history', 'front_copies', 'front_gaps', 'front_slow_link', 'presence_fronts']
     test('rooms, ' + name.replace('_', ' '), python, args: [files(name + '_test.py'), short_minutes], env: python_env,
       suite: ['process', 'rooms'], protocol: 'tap', timeout: 300)
   endforeach
@@ -54,6 +54,8 @@ if sanitized and tls_found
     'the_choice_of_a_copy'], env: python_env, suite: ['process', 'rooms', 'threads'], protocol: 'tap', timeout: 180)
   test('rooms, front copies', python, args: [files('front_copies_test.py'), pipit, 'pages_learn_of_a_restore',
     'the_rights_at_a_pipit'], env: python_env, suite: ['process', 'rooms', 'threads'], protocol: 'tap', timeout: 180)
+  test('rooms, front gaps', python, args: [files('front_gaps_test.py'), pipit, 'a_pipit_hub'], env: python_env,
+    suite: ['process', 'rooms', 'threads'], protocol: 'tap', timeout: 180)
   test('rooms, presence fronts', python,
     args: [files('presence_fronts_test.py'), pipit, 'all_fronts_see_the_union', 'a_short_cut_loses_no_change'],
     env: python_env, suite: ['process', 'rooms', 'threads'], protocol: 'tap', timeout: 300)

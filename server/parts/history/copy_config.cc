@@ -68,6 +68,12 @@ js::StreamConfig copy_config(const js::StreamConfig& origin, int64_t created_ns,
   return copy;
 }
 
+bool has_removing_limit(const js::StreamConfig& config) {
+  return config.max_age_ns > 0 ||
+         (config.max_msgs_per_subject > 0 && !config.discard_new_per_subject) ||
+         (config.discard == js::Discard::oldest && (config.max_msgs > 0 || config.max_bytes > 0));
+}
+
 int64_t origin_created_ns(const js::StreamConfig& config) {
   return config.mirror ? metadata_number(config, js::kOriginCreatedKey) : 0;
 }

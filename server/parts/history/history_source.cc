@@ -78,7 +78,7 @@ HistoryReader::~HistoryReader() {
   if (armed()) feed->source->reactor_.timers().cancel(*this);
 }
 
-void HistoryReader::on_timer(int64_t) { feed->source->queue(*this); }
+void HistoryReader::on_timer(int64_t) { feed->source->end_pause(*this); }
 
 HistorySource::HistorySource(Reactor& reactor, const Account& account, std::string name,
                              js::SetupRef stream, std::function<void()> changed,
@@ -198,6 +198,7 @@ void HistorySource::on_skipped() {
 // Reads start in a task, so that readers that subscribe in the same loop iteration share them.
 void HistorySource::queue(HistoryReader& reader) {
   reader.step = Step::waiting;
+  reader.undecided_seq = 0;
   // The positions of readers with a count differ by the messages that came between their subscriptions, which are few.
   reader.turn =
       waiting_.emplace(std::tuple(reinterpret_cast<uintptr_t>(reader.feed.get()), reader.count,
@@ -249,6 +250,7 @@ void HistorySource::start_reads() {
     query.since_ns = at->second->since_ns;
     query.wants_previous = false;
     query.max_bytes = batch_bytes();
+    query.origin = removals_at_origin(reactor_.broker(), account_, *stream());
     for (; at != waiting_.end() && at->first == last_started_; at = waiting_.erase(at)) {
       HistoryReader& reader = *at->second;
       query.position = std::min(query.position, reader.position);
@@ -326,7 +328,8 @@ void HistorySource::send_batch(HistoryReader& reader, const js::HistoryBatch& ba
   const bool is_first = next == messages.begin();
   if (!std::exchange(reader.knows_previous, true))
     reader.previous = is_first ? batch.previous : std::prev(next)->seq();
-  if (is_first && batch.has_gap && reader.gap == Gap::none) reader.gap = Gap::removed;
+  if (is_first && batch.gaps.front() == js::HistoryGap::possible && reader.gap == Gap::none)
+    reader.gap = Gap::removed;
   const auto tell = [&](uint64_t seq, Gap gap) {
     const std::string block = position_headers(seq, gap, identity_of_stream(account_, *stream()));
     client.served().send_to(reader.ref, {.subject = feed->subject, .headers = block});
@@ -338,11 +341,13 @@ void HistorySource::send_batch(HistoryReader& reader, const js::HistoryBatch& ba
       is_history && next != messages.end() ? meter.wait_ns(next->seq(), messages.back().seq()) : 0;
   const auto first_sent = next;
   const uint64_t first_seq = reader.position + 1;
+  // No message waits behind an undecided gap at the end. The reader stays before it, and send_live() returns to it.
+  const bool defers_gap = batch.is_at_end && batch.gaps.back() == js::HistoryGap::undecided;
   size_t bytes = 0;
   for (; reader.step == Step::reading; ++next) {
     const uint64_t before_next = next == messages.end() ? batch.through : next->seq() - 1;
-    if (before_next == batch.last_gap && reader.position < before_next && reader.gap == Gap::none)
-      reader.gap = Gap::removed;
+    if (next != messages.end() || !defers_gap)
+      meet_gap(reader, batch.gaps[static_cast<size_t>(next - messages.begin())], before_next);
     if (feed->for_events && reader.gap != Gap::none)
       tell(before_next, std::exchange(reader.gap, Gap::none));
     if (next == messages.end() || reader.step != Step::reading) break;
@@ -361,14 +366,34 @@ void HistorySource::send_batch(HistoryReader& reader, const js::HistoryBatch& ba
   if (is_history && next != first_sent)
     meter.count(first_seq, std::prev(next)->seq(), static_cast<size_t>(next - first_sent), bytes);
   if (reader.step != Step::reading) return;
-  reader.position = std::max(reader.position, batch.through);
+  const uint64_t through = std::max(reader.position, batch.through);
+  if (!defers_gap) reader.position = through;
   if (reader.wants_mark) mark_if_caught_up(reader, batch);
   if (reader.step != Step::reading) return;  // sending the marker has ended the subscription
-  if (!batch.is_at_end || reader.position < feed->last_match) return queue(reader);
+  if (!batch.is_at_end || through < feed->last_match) return queue(reader);
   reader.step = Step::live;
   reader.was_live = true;
   reader.place = static_cast<uint32_t>(feed->live.size());
   feed->live.push_back(&reader);
+}
+
+void HistorySource::meet_gap(HistoryReader& reader, js::HistoryGap gap, uint64_t last_seq) {
+  if (gap == js::HistoryGap::none || reader.position >= last_seq || reader.gap != Gap::none) return;
+  if (gap == js::HistoryGap::possible || !can_decide_gap(reactor_, account_, *stream(), last_seq)) {
+    reader.gap = Gap::removed;
+    return;
+  }
+  reader.step = Step::paced;
+  reader.undecided_seq = last_seq;
+  reactor_.timers().arm(reader, reactor_.after(fronts::kHubPollNs));
+}
+
+void HistorySource::end_pause(HistoryReader& reader) {
+  if (reader.undecided_seq != 0 &&
+      awaits_removals(reactor_, account_, *stream(), reader.undecided_seq))
+    reactor_.timers().arm(reader, reactor_.after(fronts::kHubPollNs));
+  else
+    queue(reader);
 }
 
 void HistorySource::mark_if_caught_up(HistoryReader& reader, const js::HistoryBatch& batch) {

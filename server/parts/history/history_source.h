@@ -35,7 +35,7 @@ using WaitingReaders = std::multimap<std::tuple<uintptr_t, uint32_t, uint64_t, i
 // releasing it.
 struct HistoryReader : std::enable_shared_from_this<HistoryReader>, net::Timer {
   // blocked: the client's send buffer is full. paced: the timer waits for the client's
-  // HistoryAllowance, or to retry a failed read.
+  // HistoryAllowance, for the hub to decide a gap, or to retry a failed read.
   enum class Step : uint8_t { detached, waiting, reading, blocked, paced, live };
 
   ~HistoryReader() override;
@@ -53,9 +53,10 @@ struct HistoryReader : std::enable_shared_from_this<HistoryReader>, net::Timer {
 
   // HistorySource manages the following members.
   Step step = Step::detached;
-  bool was_live = false;  // later reads do not count against the history allowance
-  uint32_t count = 0;     // as in js::HistoryQuery
-  uint32_t place = 0;     // live: its index in the feed; reading: the number of the read
+  bool was_live = false;       // later reads do not count against the history allowance
+  uint32_t count = 0;          // as in js::HistoryQuery
+  uint32_t place = 0;          // live: its index in the feed; reading: the number of the read
+  uint64_t undecided_seq = 0;  // paced: the end of the gap that the hub has to decide; 0: none
   CatchUp catch_up;
   WaitingReaders::iterator turn;
   std::shared_ptr<HistoryFeed> feed;  // null while it is detached
@@ -108,6 +109,9 @@ class HistorySource final : public StreamTail {
   void on_read(const Read& read, Result<js::HistoryBatch>& batch);
   void send_batch(HistoryReader& reader, const js::HistoryBatch& batch,
                   std::vector<HistoryMessage>& messages);
+  // Notes the gap before the reader's next message, which ends at `last_seq`, or makes the reader wait for the hub to decide it.
+  void meet_gap(HistoryReader& reader, js::HistoryGap gap, uint64_t last_seq);
+  void end_pause(HistoryReader& reader);
   // Sends the caught-up marker if the reader, which has just received all of `batch`, lacks nothing.
   void mark_if_caught_up(HistoryReader& reader, const js::HistoryBatch& batch);
 

@@ -21,7 +21,6 @@ namespace {
 
 // JavaScript's Number.MAX_SAFE_INTEGER. From here on a sequence asks for the newest messages that this server has.
 constexpr uint64_t kNewestSequence = (uint64_t{1} << 53) - 1;
-constexpr int64_t kCopyPatienceNs = 2 * kNsPerSecond, kLookAtCopyNs = 10 * kNsPerMs;
 
 void reply_to_requester(Endpoint& client, std::string_view reply, std::string_view json) {
   const router::MatchRef match = client.account().interest.match(reply);
@@ -57,13 +56,15 @@ std::string older_json(Endpoint& client, const js::StreamSetup& stream,
   proto::JsonWriter json(text);
   json.begin_object().field("stream", std::to_string(identity_of_stream(account, stream)));
   json.key("messages").begin_array();
+  auto gap = batch.gaps.begin();
   for (const js::store::StoredMessage& message : batch.messages) {
     json.begin_object().field("seq", message.seq).field("subject", message.subject);
     json.field("time", proto::format_unix_ns(message.ts_ns));
+    if (*gap++ != js::HistoryGap::none) json.field("gap", true);
     proto::write_content(json, publishers_headers(message.headers), message.payload);
     json.end_object();
   }
-  json.end_array().field("more", batch.previous != 0);
+  json.end_array().field("more", batch.previous != 0).field("through", batch.through);
   json.field("marks", true);  // subscriptions accept `+mark`, which older servers refuse
   json.field("times", true);  // subscriptions accept a start time, which older servers refuse
   const fronts::CopyCondition copy =
@@ -131,13 +132,16 @@ void OlderMessages::request(Endpoint& client, const ServedSubject& asked, std::s
 }
 
 bool OlderMessages::has_reached(Request& request) {
-  if (request.ahead_since_ns == 0) return true;
-  if (reach_of_copy(reactor_.broker(), *request.account, *request.stream, 0, request.query.position,
-                    request.ahead_since_ns) != CopyReach::behind) {
+  if (request.reading != nullptr) return true;
+  if (request.ahead_since_ns != 0 &&
+      reach_of_copy(reactor_.broker(), *request.account, *request.stream, 0, request.query.position,
+                    request.ahead_since_ns) != CopyReach::behind)
     request.ahead_since_ns = 0;
-    return true;
-  }
-  if (!timer_.armed()) reactor_.timers().arm(timer_, reactor_.after(kLookAtCopyNs));
+  const bool awaits_hub =
+      request.undecided_seq != 0 &&
+      awaits_removals(reactor_, *request.account, *request.stream, request.undecided_seq);
+  if (request.ahead_since_ns == 0 && !awaits_hub) return true;
+  if (!timer_.armed()) reactor_.timers().arm(timer_, reactor_.after(fronts::kHubPollNs));
   return false;
 }
 
@@ -159,7 +163,8 @@ void OlderMessages::start_reads() {
       continue;
     }
     if (!has_reached(*at)) {
-      const bool is_late = reactor_.now_ns() - at->ahead_since_ns > kCopyPatienceNs;
+      const bool is_late = at->ahead_since_ns != 0 &&
+                           reactor_.now_ns() - at->ahead_since_ns > fronts::kHubPatienceNs;
       if (is_late)
         refuse_for_copy(*client, at->reply, at->stream->name(),
                         "this server's copy of the stream ends before that sequence, and the hub "
@@ -170,6 +175,7 @@ void OlderMessages::start_reads() {
     if (at->is_long) searching.insert(at->client.cid);
     if (at->reading == nullptr && !searching.contains(at->client.cid)) {
       at->reading = std::make_shared<char>();
+      at->query.origin = removals_at_origin(reactor_.broker(), *at->account, *at->stream);
       read_on_worker(
           reactor_, *at->account, at->stream, at->query, at->reading,
           [this, number = at->number](Result<js::HistoryBatch>& batch) { on_read(number, batch); },
@@ -178,6 +184,17 @@ void OlderMessages::start_reads() {
     if (at->reading != nullptr && !at->is_long) ++running;
     ++at;
   }
+}
+
+bool OlderMessages::defers(Request& request, const js::HistoryBatch& batch) {
+  if (request.undecided_seq != 0 || std::ranges::count(batch.gaps, js::HistoryGap::undecided) == 0)
+    return false;
+  const uint64_t last_seq = batch.messages.back().seq;
+  if (!can_decide_gap(reactor_, *request.account, *request.stream, last_seq)) return false;
+  request.undecided_seq = last_seq;
+  request.reading = nullptr;
+  request.is_long = false;
+  return true;
 }
 
 void OlderMessages::on_long_read(uint64_t number) {
@@ -190,6 +207,7 @@ void OlderMessages::on_long_read(uint64_t number) {
 void OlderMessages::on_read(uint64_t number, const Result<js::HistoryBatch>& batch) {
   const auto found = std::ranges::find(requests_, number, &Request::number);
   if (found == requests_.end()) return;
+  if (batch && defers(*found, batch.value())) return start_reads();
   if (Endpoint* const client = reactor_.find(found->client)) {
     if (&client->account() != found->account || client->rights().shared() != found->rights)
       refuse_requester(*client, found->reply, 503, "the permissions have changed: ask again");

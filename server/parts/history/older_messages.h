@@ -1,8 +1,11 @@
 // OlderMessages: answers the requests $PIPIT.BEFORE.<sequence>.<count>.<subject> of the clients of one reactor with
 //
-//   {"stream":"<identity>","messages":[{"seq":7,"subject":"...","time":"...","data":"..."}],"more":true}
+//   {"stream":"<identity>","messages":[{"seq":7,"subject":"...","time":"...","data":"..."}],"more":true,"through":9}
 //
 // or {"error":{"code":404,"description":"..."}}. The reply is not published: it goes only to a subscription of the requester.
+//
+// "through" is the last sequence that was searched. A message has "gap":true if limits may have removed messages between the
+// preceding one and it.
 //
 // A front-end server answers 503 until its first copy is complete, and if it cannot be sure of all messages before the sequence. It adds
 // "partial":true while its copy has a gap, or cannot be compared with the hub's stream.
@@ -46,11 +49,15 @@ class OlderMessages {
     std::shared_ptr<const void> reading = nullptr;  // set while it runs; owns the read
     bool is_long = false;  // it takes turns with other reads, and does not count for kMaxRunning
     int64_t ahead_since_ns = 0;  // not 0: waiting for the local copy to reach the position
+    uint64_t undecided_seq =
+        0;  // not 0: the hub has to decide the gaps up to it, for one more read
   };
 
   void start_reads();
   // False: the request still waits for the copy.
   bool has_reached(Request& request);
+  // True: the request waits for the hub to decide a gap in `batch`, and then reads again.
+  bool defers(Request& request, const js::HistoryBatch& batch);
   void on_long_read(uint64_t number);
   void on_read(uint64_t number, const Result<js::HistoryBatch>& batch);
 

@@ -21,6 +21,7 @@ void Origins::set(const Account& account, const std::string& stream, const Origi
   const std::lock_guard lock(mutex_);
   const auto found = entries_.find({&account, stream});
   if (found == entries_.end()) return;
+  if (state.known_through != found->second.state.known_through) found->second.awaited_ns = 0;
   found->second.state = state;
   found->second.is_asked = false;
 }
@@ -32,6 +33,17 @@ OriginState Origins::get(const Account& account, const std::string& stream, int6
   Entry& entry = found->second;
   if (entry.state.asked_ns < since_ns && !std::exchange(entry.is_asked, true)) entry.ask();
   return entry.state;
+}
+
+bool Origins::awaits_removals(const Account& account, const std::string& stream, uint64_t seq,
+                              int64_t now_ns) {
+  const std::lock_guard lock(mutex_);
+  const auto found = entries_.find({&account, stream});
+  if (found == entries_.end() || found->second.state.known_through >= seq) return false;
+  Entry& entry = found->second;
+  if (entry.awaited_ns == 0) entry.awaited_ns = now_ns;
+  if (!std::exchange(entry.is_asked, true)) entry.ask();
+  return now_ns - entry.awaited_ns < kHubPatienceNs;
 }
 
 void Origins::set_condition(const Account& account, const std::string& stream,

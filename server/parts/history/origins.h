@@ -8,17 +8,23 @@
 #include <string>
 #include <utility>
 
+#include "pipit/listener.h"
+
 namespace pipit {
 struct Account;
 }
 
 namespace pipit::fronts {
 
+// How long readers wait for the hub, and how often they poll meanwhile.
+inline constexpr int64_t kHubPatienceNs = 2 * kNsPerSecond, kHubPollNs = 10 * kNsPerMs;
+
 struct OriginState {
   int64_t asked_ns = 0;    // monotonic time of the request to the hub; 0: the state is unknown
   int64_t created_ns = 0;  // Unix time; 0: the hub has no such stream
   uint64_t last_seq = 0;
-  uint64_t newest_seq = 0;  // the hub has deleted the messages after this one
+  uint64_t newest_seq = 0;                    // the hub has deleted the messages after this one
+  uint64_t first_seq = 0, known_through = 0;  // as in js::OriginRemovals
 
   bool is_missing() const { return asked_ns != 0 && created_ns == 0; }
 };
@@ -42,6 +48,10 @@ class Origins {
 
   // Also schedules a request to the hub if the state is older than `since_ns`.
   OriginState get(const Account& account, const std::string& stream, int64_t since_ns = 0);
+  // Whether a reader should wait for OriginState::known_through to reach `seq`; also schedules a request to the hub. All readers
+  // share one timeout, which only progress renews, so an outage delays them once. `now_ns` is monotonic.
+  bool awaits_removals(const Account& account, const std::string& stream, uint64_t seq,
+                       int64_t now_ns);
 
   void set_condition(const Account& account, const std::string& stream, CopyCondition condition);
   CopyCondition condition(const Account& account, const std::string& stream);
@@ -51,6 +61,8 @@ class Origins {
     std::function<void()> ask;
     OriginState state = {};
     bool is_asked = false;
+    int64_t awaited_ns =
+        0;  // since when readers wait for state.known_through to change; 0: they do not
     CopyCondition condition = {};
   };
 

@@ -124,6 +124,28 @@ fronts::CopyCondition condition_of_copy(const Broker& broker, const Account& acc
   return broker.fronts->origins().condition(account, stream);
 }
 
+js::OriginRemovals removals_at_origin(const Broker& broker, const Account& account,
+                                      const js::StreamSetup& stream) {
+  if (!is_copy(account, stream)) return {};
+  const fronts::OriginState hub = broker.fronts->origins().get(account, stream.name());
+  if (hub.created_ns == fronts::origin_created_ns(stream.config))
+    return {hub.first_seq, hub.known_through};
+  return {.known_through = fronts::has_removing_limit(stream.config) ? 0 : UINT64_MAX};
+}
+
+bool awaits_removals(Reactor& reactor, const Account& account, const js::StreamSetup& copy,
+                     uint64_t seq) {
+  return reactor.broker().fronts->origins().awaits_removals(account, copy.name(), seq,
+                                                            reactor.now_ns());
+}
+
+bool can_decide_gap(Reactor& reactor, const Account& account, const js::StreamSetup& copy,
+                    uint64_t seq) {
+  // The hub may have answered during the read.
+  return awaits_removals(reactor, account, copy, seq) ||
+         removals_at_origin(reactor.broker(), account, copy).known_through >= seq;
+}
+
 uint64_t identity_of_stream(const Account& account, const js::StreamSetup& stream) {
   if (!account.has_fronts()) return static_cast<uint64_t>(stream.life_ns());
   const int64_t of_origin = fronts::origin_created_ns(stream.config);

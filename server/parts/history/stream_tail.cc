@@ -50,7 +50,7 @@ StreamTail::StreamTail(Reactor& reactor, const Account& account, std::string nam
 void StreamTail::start() {
   if (stream_ != nullptr)
     if (const auto state = stream_->store->committed(stream_->id))
-      position_ = state.value().last_seq;
+      position_ = last_missed_ = state.value().last_seq;
   wait();
 }
 
@@ -104,15 +104,20 @@ void StreamTail::read_new() {
 
 // Also used for a deleted message, because a long gap may follow.
 void StreamTail::read_from_disk(uint64_t committed) {
-  read_on_worker(
-      reactor_, account_, stream_,
-      {.subject = ">", .position = position_, .wants_previous = false, .max_bytes = batch_bytes()},
-      weak_from_this(), [this, committed](Result<js::HistoryBatch>& batch) {
-        if (!batch) return skip_to(committed);
-        for (const js::store::StoredMessage& message : batch.value().messages) take(message);
-        if (batch.value().through > position_) position_ = last_missed_ = batch.value().through;
-        wait();
-      });
+  read_on_worker(reactor_, account_, stream_,
+                 {.subject = ">",
+                  .position = position_,
+                  .wants_previous = false,
+                  .wants_gaps = false,
+                  .max_bytes = batch_bytes()},
+                 weak_from_this(), [this, committed](Result<js::HistoryBatch>& batch) {
+                   if (!batch) return skip_to(committed);
+                   for (const js::store::StoredMessage& message : batch.value().messages)
+                     take(message);
+                   if (batch.value().through > position_)
+                     position_ = last_missed_ = batch.value().through;
+                   wait();
+                 });
 }
 
 void StreamTail::take(const js::store::StoredMessage& message) {
@@ -122,7 +127,7 @@ void StreamTail::take(const js::store::StoredMessage& message) {
 }
 
 void StreamTail::skip_to(uint64_t seq) {
-  position_ = seq;
+  position_ = last_missed_ = seq;
   on_skipped();
   wait();
 }

@@ -51,7 +51,7 @@ class StreamTail : public std::enable_shared_from_this<StreamTail> {
   virtual void on_changed() = 0;
 
   uint64_t position() const { return position_; }
-  // The last sequence whose message was gone before it could be read; 0: none.
+  // The last sequence up to position() that on_message() has not seen; 0: none.
   uint64_t last_missed() const { return last_missed_; }
   // The size at which one read ends.
   size_t batch_bytes() const { return reactor_.memory().has_limit() ? 16 << 10 : 64 << 10; }

@@ -72,6 +72,15 @@ js::store::CommittedState StreamCopy::state() const {
   return found ? found.value() : js::store::CommittedState();
 }
 
+js::FollowReport StreamCopy::mirror_report() const {
+  const js::Manager* const manager =
+      front_.reactor().broker().jetstream->find(front_.account().name);
+  const js::SetupRef copy = stream();
+  if (copy == nullptr || manager == nullptr) return {};
+  const auto reports = manager->followers().reports(*copy);
+  return reports.empty() ? js::FollowReport() : reports.front().progress;
+}
+
 // ---- A round.
 
 void StreamCopy::on_tick() {
@@ -108,8 +117,9 @@ void StreamCopy::compare() {
 void StreamCopy::on_ask() {
   compare();  // also follows a scan that ends before the answer
   if (round_ == nullptr || round_->scan == nullptr) return;
-  ask_hub({}, [this, asked_ns = front_.reactor().after(0)](const OriginInfo& origin) {
-    if (origin.created_ns == origin_.created_ns) set_origin_state(origin, asked_ns);
+  ask_hub({}, [this, asked_ns = front_.reactor().after(0),
+               copied_seq = state().last_seq](const OriginInfo& origin) {
+    if (origin.created_ns == origin_.created_ns) set_origin_state(origin, asked_ns, copied_seq);
   });
 }
 
@@ -169,7 +179,7 @@ void StreamCopy::on_origin(OriginInfo origin, int64_t asked_ns) {
     lag_ = 0;
   }
   if (origin.created_ns != origin_.created_ns) deleted_end_ = {};
-  set_origin_state(origin, asked_ns);
+  set_origin_state(origin, asked_ns, round_->before.last_seq);
   if (has_lost)
     return copy_again(origin.created_ns == 0 ? "" : "the hub's stream ends before the copy", true);
   if (origin.created_ns == 0) return end_round({});
@@ -184,8 +194,23 @@ uint64_t StreamCopy::newest_seq(const OriginInfo::Counts& counts) const {
   return counts.last_seq == deleted_end_.last ? deleted_end_.first - 1 : counts.last_seq;
 }
 
-void StreamCopy::set_origin_state(const OriginInfo& origin, int64_t asked_ns) {
-  origin_ = {asked_ns, origin.created_ns, origin.counts.last_seq, newest_seq(origin.counts)};
+// The origin's first sequence shows what the limits of the whole stream have removed. The copy applies max_msgs_per_subject
+// itself, but has the messages that displace older ones only when it has caught up.
+uint64_t StreamCopy::known_through(const OriginInfo& origin, uint64_t copied_seq) const {
+  if (!has_removing_limit(origin.config)) return UINT64_MAX;
+  if (!origin.has_leader) return std::min(copied_seq, origin_.known_through);
+  if (origin.config.max_msgs_per_subject <= 0 || copied_seq >= newest_seq(origin.counts))
+    return copied_seq;
+  return std::min(copied_seq, std::max(origin_.known_through, mirror_report().caught_up_seq));
+}
+
+void StreamCopy::set_origin_state(const OriginInfo& origin, int64_t asked_ns, uint64_t copied_seq) {
+  origin_ = {asked_ns,
+             origin.created_ns,
+             origin.counts.last_seq,
+             newest_seq(origin.counts),
+             origin.counts.first_seq,
+             known_through(origin, copied_seq)};
   origins_.set(front_.account(), name_, origin_);
 }
 
@@ -371,11 +396,7 @@ CopyCondition StreamCopy::condition() const {
     return now;
   }
   now.fault = "the hub has new messages, and none can be copied";
-  const js::Manager* const manager =
-      front_.reactor().broker().jetstream->find(front_.account().name);
-  if (const js::SetupRef copy = stream(); copy != nullptr && manager != nullptr)
-    for (const js::Followers::Report& mirror : manager->followers().reports(*copy))
-      if (mirror.progress.error) now.fault += " (" + mirror.progress.error->description + ")";
+  if (const auto error = mirror_report().error) now.fault += " (" + error->description + ")";
   return now;
 }
 

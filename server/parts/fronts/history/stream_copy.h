@@ -15,6 +15,7 @@
 #include <string>
 #include <string_view>
 
+#include "jetstream/follow/follower.h"
 #include "server/parts/fronts/front.h"
 #include "server/parts/fronts/history/copy_audit.h"
 #include "server/parts/fronts/history/copy_store.h"
@@ -55,7 +56,10 @@ class StreamCopy {
   // Runs `work` on the worker of JetStream, and `then` here, unless `work` fails or the round has ended.
   void on_worker(std::function<Result<void>(js::Manager&)> work, std::function<void()> then);
   void on_origin(OriginInfo origin, int64_t asked_ns);
-  void set_origin_state(const OriginInfo& origin, int64_t asked_ns);
+  // `copied_seq`: the copy's last sequence when the hub was queried.
+  void set_origin_state(const OriginInfo& origin, int64_t asked_ns, uint64_t copied_seq);
+  // Returns js::OriginRemovals::known_through.
+  uint64_t known_through(const OriginInfo& origin, uint64_t copied_seq) const;
   void on_ask();
   void check_rights();
   void settle();
@@ -70,6 +74,7 @@ class StreamCopy {
   void set_condition();
   uint64_t newest_seq(const OriginInfo::Counts& counts) const;
   js::SetupRef stream() const;
+  js::FollowReport mirror_report() const;
   js::store::CommittedState state() const;
 
   Front& front_;
