@@ -38,6 +38,7 @@ export class Broker {
   #directory = mkdtempSync(join(tmpdir(), "pipit-interop-"));
   #options;
   #ports = { tcp: -1, websocket: -1, monitor: -1 };
+  #configuredPorts;  // those in the file of the running process
   #child;
   #exit;
   #log = "";
@@ -79,6 +80,15 @@ export class Broker {
     }
   }
 
+  // Replaces text in the `jetstream` block, for the next reload() or restart().
+  editJetStream(text, replacement) { this.#options.jetstream = this.#options.jetstream.replace(text, replacement); }
+
+  // Does not wait for the broker to apply it.
+  reload() {
+    writeFileSync(join(this.#directory, "broker.conf"), this.#config(this.#configuredPorts));
+    this.#child.kill("SIGHUP");
+  }
+
   // Until restart().
   async stop() {
     await this.#terminate();
@@ -111,14 +121,14 @@ export class Broker {
     }
   }
 
-  #config() {
+  #config(ports) {
     const { reactors, compression, authorization, tls, websocketTls, cookies, http, https,
             jetstream, more, webMore } =
       this.#options;
     return [
-      `listen: "127.0.0.1:${this.#ports.tcp}"`,
+      `listen: "127.0.0.1:${ports.tcp}"`,
       `ports_file_dir: "${this.#directory}"`,
-      `websocket { listen: "127.0.0.1:${this.#ports.websocket}", ${websocketTls || "no_tls: true"},`,
+      `websocket { listen: "127.0.0.1:${ports.websocket}", ${websocketTls || "no_tls: true"},`,
       cookies ? "  user_cookie: user, pass_cookie: pass," : "",
       webMore && `  ${webMore},`,
       `  compression: ${compression} }`,
@@ -126,8 +136,8 @@ export class Broker {
       tls,
       more,
       jetstream ? `jetstream { store_dir: "${this.storeDirectory}"\n${jetstream === true ? "" : jetstream} }` : "",
-      http ? `http: "127.0.0.1:${this.#ports.monitor}"` : "",
-      https ? `https: "127.0.0.1:${this.#ports.monitor}"` : "",
+      http ? `http: "127.0.0.1:${ports.monitor}"` : "",
+      https ? `https: "127.0.0.1:${ports.monitor}"` : "",
       isGenuine ? "" : `reactors: ${reactors}`,
       "",
     ].join("\n");
@@ -135,7 +145,8 @@ export class Broker {
 
   async #launch() {
     const file = join(this.#directory, "broker.conf");
-    writeFileSync(file, this.#config());
+    this.#configuredPorts = this.#ports;
+    writeFileSync(file, this.#config(this.#ports));
     const watcher = watch(this.#directory);
     try {
       this.#child = spawn(this.#options.program, ["-c", file], { stdio: ["ignore", "pipe", "pipe"] });

@@ -18,7 +18,9 @@ const kInternals = Symbol.for("pipit-page internals"), kHourMs = 3_600_000;
 const here = (name) => fileURLToPath(new URL(name, import.meta.url));
 const noise = (length) => randomBytes(length).toString("base64").slice(0, length);
 const errorsOf = (...editors) => editors.flatMap(({ errors, pipit }) => [...errors, ...pipit.errors]);
-const limitedTo = (count) => ({ ...kDocuments, streams: kDocuments.streams.replace("50000", count) });
+const kRemedy = "remove max_msgs_per_subject and discard_new_per_subject together";
+const limitOf = (count) => `max_msgs_per_subject: ${count}, discard_new_per_subject: true`;
+const limitedTo = (count) => ({ ...kDocuments, streams: kDocuments.streams.replace("discard: new", `$&, ${limitOf(count)}`) });
 const full = (maxBytes) => ({ ...kDocuments, streams: kDocuments.streams.replace("4GB", maxBytes) });
 
 // The updates of a document that is not connected, one for each text that it appends.
@@ -133,8 +135,46 @@ describe("compact()", { concurrency: 4 }, () => {
       await publish(world, frames.slice(0, 2));
       deepEqual(await compact(pipit, "doc.plan"), { removed: 2, isComplete: true });
       await publish(world, frames.slice(2));
-      await rejects(compact(pipit, "doc.plan"), /maximum messages per subject exceeded/);
+      await rejects(compact(pipit, "doc.plan"), new RegExp(`maximum messages per subject exceeded.* lack doc.plan.edits.backup.*${kRemedy}`));
       equal(await world.stored("EDITS"), 3);
+    }
+  });
+
+  test("if it cannot make room at the limit, it names the cause and the remedy", async (t) => {
+    const { world, backEnd } = await start(t, limitedTo(3)), pipit = await backEnd(), request = pipit.request.bind(pipit);
+    const fill = async (subject, ...texts) => { for (const frame of updatesOf(...texts).flatMap(framesOf)) await world.ask(subject, frame); };
+    await fill("doc.photo.edits", noise(150_000));
+    await rejects(compact(pipit, "doc.photo"), new RegExp(`its state is as large.*${kRemedy}`));
+    await fill("doc.plan.edits", ..."abc");
+    pipit.request = async (subject, ...values) => {
+      const reply = await request(subject, ...values);
+      if (subject.endsWith("PURGE.EDITS")) await fill("doc.plan.edits", ..."def");
+      return reply;
+    };
+    await rejects(compact(pipit, "doc.plan"), new RegExp(`no room for its state.*${kRemedy}`));
+  });
+
+  for (const apply of ["reload", "restart"]) test(`a ${apply} that removes the limit keeps every edit, wherever a run was killed`, async (t) => {
+    const { world, synced, backEnd } = await start(t, limitedTo(6)), texts = [noise(70_000), ..."0123"], names = [];
+    for (let isDone = false; !isDone;) {
+      let left = names.length;
+      const pipit = await backEnd(), request = pipit.request.bind(pipit), name = `plan${left}`;
+      for (const frame of updatesOf(...texts).flatMap(framesOf)) await world.ask(`doc.${name}.edits`, frame);
+      pipit.request = (...values) => left-- > 0 ? request(...values) : Promise.reject(new Error("killed"));
+      isDone = await compact(pipit, `doc.${name}`).then(() => true, (error) => ok(error.message.endsWith("killed"), error));
+      names.push(name);
+    }
+    const stored = await world.stored("EDITS");
+    world.hub.editJetStream(`, ${limitOf(6)}`, "");
+    await world.hub[apply]();
+    await eventually(async () => (await world.ask("$JS.API.STREAM.INFO.EDITS")).config.max_msgs_per_subject === -1);
+    deepEqual([names.length, await world.stored("EDITS")], [8, stored]);
+    const pipit = await backEnd();
+    for (const name of names) {
+      const subject = `doc.${name}`, open = () => synced({ sub: "ann", reads: [name], edits: [name] }, { subject });
+      await compact(pipit, subject);
+      await (await open()).store("abcdefg");
+      ok((await open()).text.toString() === `${texts.join("")}abcdefg`, name);
     }
   });
 
@@ -178,8 +218,10 @@ describe("compact()", { concurrency: 4 }, () => {
     const lengthOfNew = async () => (await synced(editorOf("ben"), { readOnly: true })).text.length;
     await ann.store("ab");
     await publish(world, [finished[0], unfinished[0], finished[1]]);
-    deepEqual(await compact(pipit, "doc.plan"), { removed: 2, isComplete: false });
-    deepEqual([await compact(pipit, "doc.plan"), await world.stored("EDITS")], [{ removed: 0, isComplete: false }, 5]);
+    const { reason, ...result } = await compact(pipit, "doc.plan");
+    deepEqual(result, { removed: 2, isComplete: false });
+    ok(reason.includes("lacks a part") && reason.includes(kRemedy), reason);
+    deepEqual([await compact(pipit, "doc.plan"), await world.stored("EDITS")], [{ removed: 0, isComplete: false, reason }, 5]);
     await publish(world, [unfinished[1], finished[1]]);  // the second is a repetition
     equal(await lengthOfNew(), 140_002);
     deepEqual(await compact(pipit, "doc.plan"), { removed: 7, isComplete: true });

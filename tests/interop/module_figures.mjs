@@ -9,10 +9,8 @@ import { Site } from "./module_site.mjs";
 import { kDocuments, World } from "./module_world.mjs";
 
 const kEdits = 100_000, kAfterSnapshot = 749, kNever = 1e9;
-// The manual's configuration allows fewer edits per document than this benchmark stores.
-const streams = kDocuments.streams.replace(/max_msgs_per_subject: \d+(?=, discard_new)/, `max_msgs_per_subject: ${2 * kEdits}`);
 let close;
-const world = await World.start({ after: (closer) => { close = closer; } }, { ...kDocuments, streams });
+const world = await World.start({ after: (closer) => { close = closer; } }, kDocuments);
 try {
   const site = world.own(await Site.start("module_frameworks.mjs")), chromium = world.own(await Chromium.start());
   site.claims = { reads: ["plan"], edits: ["plan"] };

@@ -19,6 +19,15 @@ import { storeOnce } from "./snapshots.js";
 const kAttempts = 6;  // of a read that the server asks to repeat
 const kEmptyUpdate = new Uint8Array(2);
 const kSubjectFull = "maximum messages per subject exceeded";  // all limits of a stream share one error code
+const kRemedy = "remove max_msgs_per_subject and discard_new_per_subject together from the stream of edits, and run compact again.";
+const kUnfinished = `A large edit lacks a part, so it and all later edits stay for up to a day. If the document is full, ${kRemedy}`;
+
+/** Adds the reason and the remedy to the error of a full document. @param {unknown} cause @param {string} why */
+const explainFull = (cause, why) => textOf(cause) !== kSubjectFull ? cause
+  : new Error(`It is full (${kSubjectFull}), and ${why}. To make room, ${kRemedy}`, { cause });
+
+/** @param {number} removed @param {boolean} isComplete False: an unfinished edit has limited the purge. @returns {CompactResult} */
+const resultOf = (removed, isComplete) => ({ removed, isComplete, ...!isComplete && { reason: kUnfinished } });
 
 /** @param {Pipit} pipit @param {string} subject @param {CompactOptions} [options] @returns {Promise<CompactResult>} */
 export async function compact(pipit, subject, options = {}) {
@@ -53,14 +62,17 @@ class Compaction {
       throw error;
     });
     try {
-      const isRestored = !lastBackup || await this.#restore(), { removed, isComplete } = await this.#replace(this.#edits);
-      return { removed, isComplete: isComplete && isRestored };
+      const isRestored = !lastBackup || await this.#restore(), result = await this.#replace(this.#edits);
+      return { ...result, isComplete: result.isComplete && isRestored };
     } catch (error) {
-      if (lastBackup === undefined || textOf(error) !== kSubjectFull) throw error;
+      if (lastBackup === undefined || textOf(error) !== kSubjectFull) throw explainFull(error, `the stream or this user's permissions lack ${this.#backup}`);
     }
-    const { removed, isComplete } = await this.#replace(this.#backup);
+    const result = await this.#replace(this.#backup).catch((error) => { throw explainFull(error, `so is ${this.#backup}`); });
+    const isRestored = await this.#restore().catch((error) => {
+      throw explainFull(error, `unfinished or new edits leave no room for its state, which waits in ${this.#backup}`);
+    });
     // An earlier run's backup may contain text that has since been deleted.
-    return { removed, isComplete: await this.#restore() && isComplete && !lastBackup };
+    return { ...result, isComplete: isRestored && result.isComplete && !lastBackup };
   }
 
   /** Stores the state on `target`, and removes the edits and snapshots that it covers. @param {string} target */
@@ -80,11 +92,11 @@ class Compaction {
     const replaced = messages.filter(({ seq }) => seq < likelyEnd);
     if (isAtMostAState(replaced, unfinished)) {
       if (likelyEnd > newest.seq) await purgeSnapshots();
-      return { removed: 0, isComplete: likelyEnd > newest.seq };
+      return resultOf(0, likelyEnd > newest.seq);
     }
 
     const frames = framesOf(state), isBackup = target !== edits;
-    if (isBackup && frames.length >= replaced.length) throw new Error("It is full, and its state is as large as its edits. Raise max_msgs_per_subject.");
+    if (isBackup && frames.length >= replaced.length) throw new Error(`It is full, and its state is as large as the edits that it can replace. To make room, ${kRemedy}`);
     const acks = await this.#store(target, frames, isBackup ? undefined : { [kStateHeader]: String(messages[0].seq) });
     const [first, ...later] = await this.#readBack(edits, newest.seq, acks, stream);
     if (first?.seq !== newest.seq) return { removed: 0, isComplete: false };  // another run has removed all that this one has read
@@ -93,7 +105,7 @@ class Compaction {
 
     const end = endOfPurge(messages, unfinished, later, storedAt);
     await purgeSnapshots();  // first, so that no snapshot is left that names a removed edit
-    return { removed: await this.#purge(acks[0].stream, edits, end), isComplete: end > newest.seq };
+    return resultOf(await this.#purge(acks[0].stream, edits, end), end > newest.seq);
   }
 
   /**

@@ -79,6 +79,8 @@ export interface CompactResult {
   removed: number;
   /** False: an unfinished edit prevented the removal of some messages, or another run was faster. */
   isComplete: boolean;
+  /** For the log, if an unfinished edit prevented a removal: the cause, and the remedy for a full document. */
+  reason?: string;
 }
 
 /**
