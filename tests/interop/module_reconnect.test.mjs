@@ -5,8 +5,10 @@ import { deepEqual, equal, match, ok } from "node:assert/strict";
 import { once } from "node:events";
 import { readFileSync } from "node:fs";
 import { createServer } from "node:http";
+import { connect, createServer as createTcpServer } from "node:net";
 import { describe, test } from "node:test";
 import { runInNewContext } from "node:vm";
+import { WebSocket as PackageWebSocket } from "ws";
 import { AddressCheck } from "../../server/package/page/core/address_check.js";
 import { Liveness } from "../../server/package/page/core/liveness.js";
 import { eventually, within } from "./deadline.mjs";
@@ -155,4 +157,27 @@ test("the small examples connect to the folder that served them", () => {
   for (const [page, address] of [["https://example.org/hello.html", "wss://example.org"], ["http://example.org:81/app/hello.html", "ws://example.org:81/app/"],
                                  ["file:///hello.html", "ws://127.0.0.1:8080"], ["https://example.org/?server=wss://example.org/nats", "wss://example.org/nats"]])
     equal(runInNewContext(`${script}; Nats.address()`, { location: new URL(page), URLSearchParams, TextDecoder, TextEncoder }), address);
+});
+
+// Alone, because it replaces the WebSocket class of the process.
+test("with the package ws, a page reconnects if a close frame arrives together with the end of its login", async (t) => {
+  const world = await start(t), { WebSocket: original } = globalThis, closeFrames = [];
+  globalThis.WebSocket = PackageWebSocket;
+  t.after(() => { globalThis.WebSocket = original; });
+  const proxy = world.own(createTcpServer((near) => {
+    const far = connect(new URL(world.hub.websocketUrl).port, "127.0.0.1");
+    near.on("error", () => {}).pipe(far).on("error", () => {}).on("close", () => near.end()).on("data", (bytes) => {
+      if (closeFrames.length === 0 || !bytes.includes("PONG")) return near.write(bytes);
+      near.end(Buffer.concat([bytes, closeFrames.pop()]));
+      return far.destroy();
+    });
+  }).listen(0, "127.0.0.1"));
+  await once(proxy, "listening");
+  for (const frame of [Buffer.of(0x88, 2, 3, 0xe9), Buffer.of(0x88, 0)]) {  // with a status code, and without
+    closeFrames.push(frame, frame);  // for the first connection, and for a reconnect
+    const ann = await world.page(Pipit, { sub: "ann" }, { servers: `ws://127.0.0.1:${proxy.address().port}` });
+    await within(ann.send("chat.lobby", "text"), "the acknowledgement");
+    deepEqual([closeFrames, ann.state.name, ann.errors], [[], "online", []]);
+    ann.close();
+  }
 });

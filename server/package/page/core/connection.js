@@ -234,10 +234,13 @@ export class Connection {
       send(bytes);
       liveness.sent(bytes.byteLength);
     };
-    socket.close = () => {
+    socket.close = (code, reason) => {
       over();
-      close();
-      queueMicrotask(() => socket.onclose?.(/** @type {CloseEvent} */ ({ wasClean: true })));
+      close(code, reason);
+      // The package `ws` calls this for a close frame, before the client has read the frames that came with it. The client would
+      // finish its login afterwards, and stay connected to the closed socket.
+      const schedule = this.session && code === undefined ? queueMicrotask : setTimeout;
+      schedule(() => socket.onclose?.(/** @type {CloseEvent} */ ({ wasClean: true })));
     };
     return socket;
   }
