@@ -72,7 +72,8 @@ if node.found()
                         'saving documents': 'module_saving', 'compacting documents': 'module_compact',
                         'documents at random': 'module_random', 'reconnecting': 'module_reconnect',
                         'complete loads': 'module_loading', 'Vue and server-side rendering': 'module_rendering',
-                        'dashboards': 'module_dashboards', 'notifications': 'module_notifications'}
+                        'dashboards': 'module_dashboards', 'notifications': 'module_notifications',
+                        'gaps, refusals and renewals': 'module_outcomes'}
     test('module for pages, ' + name, node,
       args: ['--test-reporter=tap', '--no-warnings', '--experimental-websocket', files(file + '.test.mjs')],
       env: interop_env, depends: pipit, suite: ['interop', 'jetstream'], protocol: 'tap', timeout: 300)

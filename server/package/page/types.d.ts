@@ -102,7 +102,7 @@ export interface Message {
 export interface StoredMessage extends Message {
   seq: number;
   time: Date;
-  /** The stream may have removed messages between the previous one of this feed and this one. */
+  /** The stream may have removed messages between the previous one of this feed, or the load of an empty room, and this one. */
   gap: boolean;
 }
 
@@ -253,11 +253,13 @@ export class Pipit {
   /**
    * Keeps the message until a stream has it, and resolves with its sequence. Messages to one subject are stored in the order
    * of the calls, unless `ordered` is false. Each is stored once. After half of the duplicate window, the history is searched before each
-   * repetition; without a history that the user may read, the message may then be stored twice.
+   * repetition; if the user may not read it, or it no longer has the earlier attempt, the message may then be stored twice.
+   * An increment (`Nats-Incr`) rejects instead.
    * The SDK retries until a stream acknowledges, so use `request` to call a service.
    *
    * Rejects with a `SendError` if nobody is signed in, if 1,000 messages or a million characters and bytes are waiting, or if the
-   * server refuses this message permanently. After a reload that error goes to `onError`. While no stream answers, the message waits.
+   * server refuses this message permanently. After a reload that error goes to `onError`. While no stream answers, or while the stream,
+   * its account or its disk is full, the message waits.
    */
   send(subject: string, data: string | Uint8Array, options?: SendOptions): Promise<number>;
   /**

@@ -3,6 +3,7 @@ import { NoRespondersError, PermissionViolationError } from "@nats-io/nats-core"
 
 export const textOf = (/** @type {unknown} */ error) => error instanceof Error ? error.message : String(error);
 export const codeOf = (/** @type {any} */ error) => Number(error?.code);
+export const errCodeOf = (/** @type {any} */ error) => Number(error?.errCode);
 /** Whether the server has no history of a subject for this user. */
 export const lacksHistory = (/** @type {unknown} */ error) =>
   error instanceof PermissionViolationError || error instanceof NoRespondersError || codeOf(error) === 404;

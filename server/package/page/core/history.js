@@ -22,7 +22,7 @@ export class History {
   #options;
   #page;
   /** @type {Session | undefined} */ #session;
-  /** @type {{ stream: string, oldest: number, newest: number, time: number } | undefined} */ #position;  // 0 in an empty room
+  /** @type {{ stream: string, oldest: number, newest: number, time: number } | undefined} */ #position;  // `oldest` is 0 until a message arrives
   /** @type {(() => void) | undefined} */ #unsubscribe;
   #turn = 0;  // incremented to invalidate pending replies
   #after;  // the sequence after which it begins; undefined: it begins at #since, or with the last messages
@@ -145,6 +145,8 @@ export class History {
     if (startsAtTime) return;
     if (!this.#position) this.more = after === undefined ? batch.more : after > 0 && newest !== undefined;
     const position = this.#position ??= { stream: batch.stream, oldest: 0, newest: after ?? 0, time: newest?.time.getTime() ?? 0 };
+    // In an empty room, what the stream has removed so far is no gap.
+    if (!newest && !batch.partial) position.newest ||= batch.through;
     if (after === undefined) for (const message of batch.messages) if (position === this.#position) this.#deliver(position, message);
     if (position === this.#position && position.newest >= this.#end) this.#reportLoaded();
   }
@@ -244,11 +246,16 @@ export class History {
       Object.assign(position, { newest: previous, time: this.#since });
       this.more = previous > 0;
     }
-    if (isMark) return this.#reportLoaded();
+    if (isMark) {
+      // The first message of an empty room would repeat the marker's gap, which precedes this feed.
+      const skipsOldGap = position.newest === 0 && header("Pipit-Gap") === "removed";
+      position.newest ||= seq;
+      if (skipsOldGap) this.#subscribe(session);
+      return this.#reportLoaded();
+    }
     session.storedAt = performance.now();
     if (!position.oldest) this.more = previous > 0;
-    // While the stream still has the previous message of the feed, no later one has expired.
-    const gap = header("Pipit-Gap") === "removed" && previous < position.newest;
+    const gap = header("Pipit-Gap") === "removed" && (position.newest > 0 || this.#isLoaded);
     this.#deliver(position, Object.assign(messageOf(raw), { seq, time: new Date(header("Nats-Time-Stamp")), gap }));
     if (!this.#isLoaded && position === this.#position && seq >= this.#end) this.#passedEnd();
   }

@@ -25,9 +25,9 @@ export function messageOf({ subject, data, headers: fields = headers() }) {
 }
 
 /** @param {any} json A message in the answer to $PIPIT.BEFORE. @returns {StoredMessage} */
-export function storedMessageOf({ subject, seq, time, headers: lists = {}, data, base64 }) {
+export function storedMessageOf({ subject, seq, time, headers: lists = {}, data, base64, gap = false }) {
   const fields = headers();
   for (const [name, values] of Object.entries(lists)) for (const value of values) fields.append(name, value);
   const bytes = base64 === undefined ? new TextEncoder().encode(data) : fromBase64(base64);
-  return { ...messageOf({ subject, data: bytes, headers: fields }), seq, time: new Date(time), gap: false };
+  return { ...messageOf({ subject, data: bytes, headers: fields }), seq, time: new Date(time), gap };
 }

@@ -3,12 +3,14 @@
 /** @import { Session } from "./session.js" */
 /** @import { Store } from "./store.js" */
 import { InvalidArgumentError, PermissionViolationError } from "@nats-io/nats-core";
-import { codeOf, lacksHistory, textOf } from "./errors.js";
+import { codeOf, errCodeOf, lacksHistory, textOf } from "./errors.js";
 import { fromBase64, kEnd, kMaxCount, randomId, toBase64 } from "./messages.js";
 import { backoffMs, kLongestTimerMs, kSlowestBytesPerMs, sleep } from "./timing.js";
 
 const kMaxWaiting = 1000, kMaxWaitingSize = 1_000_000;  // characters and bytes
 const kClockMarginMs = 60_000;  // between the login service and the stream's server
+const kAccountFull = 10002, kStoreFailed = 10077, kRollupFailed = 10111, kIncrementMissing = 10169;  // JetStream's err_code
+const kMayBeCounted = "The increment may have been counted, and the counter's history is too short to tell.";
 
 export class SendError extends Error {
   isExpired = false;
@@ -61,7 +63,37 @@ function isFinal(error, { headers = {} }) {
   if (error instanceof PermissionViolationError || error instanceof InvalidArgumentError) return true;
   // A cluster names no sequence while another write is in progress.
   if (textOf(error).startsWith("wrong last sequence")) return /\d/.test(textOf(error)) && Object.keys(headers).some(isCondition);
-  return codeOf(error) === 400;
+  switch (errCodeOf(error)) {
+    case kAccountFull: return false;
+    case kRollupFailed: return true;
+    case kStoreFailed: return /^(message too? large|a subject must have)/.test(textOf(error));  // older versions of nats-server write "to"
+    default: return codeOf(error) === 400 || codeOf(error) === 412;
+  }
+}
+
+/**
+ * Whether a counter's total may include an attempt that its history no longer shows.
+ * @param {Entry} entry @param {StoredMessage | undefined} oldest The oldest message that a search has read.
+ */
+function mayBeCounted({ headers, mayBeStored, since }, oldest) {
+  if (!mayBeStored || !headers?.["Nats-Incr"]) return false;
+  if (!oldest) return true;
+  const beganAtZero = Number(/-?\d+/.exec(oldest.text)?.[0]) === Number(oldest.headers.get("Nats-Incr"));
+  return !beganAtZero && oldest.time.getTime() >= since;
+}
+
+/**
+ * The newest messages of a subject, from a history that has reached the stream's sequence `last`.
+ * @param {Session} session @param {string} subject @param {number | undefined} last Undefined: the stream has not named it.
+ */
+async function readNewest(session, subject, last) {
+  if (last === undefined) return session.before(subject, kEnd - 1, 50);  // a front-end server first catches up with its hub
+  const batch = await session.before(subject, last + 1, 50);
+  if (batch.messages.at(-1)?.seq === last || (!batch.partial && batch.through >= last)) return batch;
+  // Without `through`, only a later message shows that the stream has removed this one.
+  const later = await session.before(subject, kEnd, 50);
+  if (!later.partial && Number(later.messages.at(-1)?.seq) >= last) return later;
+  throw new Error("The server's copy of the history is behind.");
 }
 
 /** @typedef {{ session: Session, ids: Set<string>, searches: Map<string, Promise<void>> }} Sending The sends and searches in progress. */
@@ -244,24 +276,27 @@ export class Outbox {
   async #search(session, entries) {
     const [first] = entries, began = Date.now(), since = Math.min(...entries.map((entry) => entry.since));
     // A front-end server's copy may lack the newest messages. The stream itself names its last one when it refuses a wrong expectation.
-    const headers = Object.fromEntries(Object.entries(first.headers ?? {}).filter(([name]) => !isCondition(name)));
+    // Counters forbid expectations beside an increment.
+    const headers = Object.fromEntries(Object.entries(first.headers ?? {}).filter(([name]) => !isCondition(name) && name !== "Nats-Incr"));
     headers["Nats-Expected-Last-Subject-Sequence"] = String(kEnd);
     let last;
     try {
       return this.#settle(first, await this.#publish(session, { ...first, headers }));
     } catch (error) {
-      last = Number(/^wrong last sequence: (\d+)/.exec(textOf(error))?.[1] ?? NaN);
-      if (Number.isNaN(last)) throw error;
+      const named = /^wrong last sequence: (\d+)/.exec(textOf(error));
+      if (named) last = Number(named[1]);
+      else if (errCodeOf(error) !== kIncrementMissing) throw error;  // a replicated counter checks this before the expectation
     }
     let newestTime = since;
-    for (let before = last + 1, failures = 0; before > 1;) {
+    /** @type {StoredMessage | undefined} */ let oldest;
+    for (let before = last === 0 ? 0 : kEnd, failures = 0; before > 1;) {
       try {
-        const { messages, more } = await session.before(first.subject, before, before > last ? 50 : kMaxCount);
-        if (before > last && messages.at(-1)?.seq !== last) throw new Error("The server's copy of the history is behind.");
+        const { messages, more } = await (before === kEnd ? readNewest(session, first.subject, last) : session.before(first.subject, before, kMaxCount));
         for (const message of messages) {
           this.saw(message);
           newestTime = Math.max(newestTime, message.time.getTime() - kClockMarginMs);
         }
+        oldest = messages[0] ?? oldest;
         before = more && Number(messages[0]?.time) >= since ? messages[0].seq : 0;
         failures = 0;
       } catch (error) {
@@ -272,6 +307,9 @@ export class Outbox {
     }
     // On a slow link a search takes longer than the window. Its result must still allow an attempt, or it would repeat for ever.
     const checked = Math.max(began, Date.now() - this.#windowMs / 4);
-    for (const entry of entries) Object.assign(entry, { checked, since: Math.max(entry.since, newestTime), mayBeStored: false });
+    for (const entry of entries) {
+      if (last === 0 || !mayBeCounted(entry, oldest)) Object.assign(entry, { checked, since: Math.max(entry.since, newestTime), mayBeStored: false });
+      else if (entry === first) this.#settle(entry, new SendError(kMayBeCounted, waitingOf(entry)));
+    }
   }
 }

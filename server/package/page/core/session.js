@@ -10,7 +10,8 @@ const kHistoryRequests = 8;  // at a time; the server refuses more than 16
 /**
  * @typedef {<A extends unknown[]>(handler: ((...values: A) => unknown) | undefined, ...values: A) => void} Call Calls the page.
  * @typedef {{ resume(session: Session): void, suspend?(): void, reset?(): void, stop(): void, subject?: string }} Reader
- * @typedef {{ stream: string, messages: StoredMessage[], more: boolean, partial: boolean, marks: boolean, times: boolean }} Batch
+ * @typedef {{ stream: string, messages: StoredMessage[], more: boolean, partial: boolean, marks: boolean, times: boolean, through: number }} Batch
+ *   `through` is the last sequence that the server has searched. Servers up to 0.5.0 leave it 0.
  */
 
 export class Session {
@@ -123,12 +124,12 @@ export class Session {
   }
 
   /**
-   * Resolves with the JSON of the answer. Rejects with its error, which has a `code`, and like exchange().
+   * Resolves with the JSON of the answer. Rejects with its error, which has a `code` and JetStream's `errCode`, and like exchange().
    * @param {string} subject @param {string | Uint8Array} data @param {Record<string, string>} [fields] @returns {Promise<any>}
    */
   async request(subject, data = "", fields, timeoutMs = kRequestMs) {
     /** @type {any} */ const answer = (await this.exchange(subject, data, fields, timeoutMs)).json();
-    if (answer.error) throw Object.assign(new Error(answer.error.description), { code: answer.error.code });
+    if (answer.error) throw Object.assign(new Error(answer.error.description), { code: answer.error.code, errCode: answer.error.err_code });
     return answer;
   }
 
@@ -146,7 +147,7 @@ export class Session {
   async before(subject, seq, count) {
     const asked = Promise.resolve(this.#historyTurns.shift()).then(() => this.request(`$PIPIT.BEFORE.${seq}.${count}.${subject}`));
     this.#historyTurns.push(asked.catch(() => {}));
-    const { stream, messages, more, partial = false, marks = false, times = false } = await asked;
-    return { stream, messages: messages.map(storedMessageOf), more, partial, marks, times };
+    const { stream, messages, more, partial = false, marks = false, times = false, through = 0 } = await asked;
+    return { stream, messages: messages.map(storedMessageOf), more, partial, marks, times, through };
   }
 }

@@ -10,6 +10,9 @@ import { decode, fromBase64 } from "./messages.js";
  * @property {number} [expiresAt] An estimate.
  */
 
+// These describe one token, not its user. They come from JWT, OpenID Connect, Clerk (`fva`) and Microsoft Entra ID (the last three).
+const kTokenClaims = ["iat", "nbf", "exp", "jti", "at_hash", "c_hash", "nonce", "fva", "aio", "rh", "uti"];
+
 const typeOf = (/** @type {unknown} */ value) => value === null ? "null" : Array.isArray(value) ? "list" : typeof value;
 
 /** @param {string} token @returns {Record<string, any>} */
@@ -38,7 +41,10 @@ export function userOf(token) {
 export const describeClaims = ({ claims }) => Object.entries(claims).map(([name, value]) => `${name} (${typeOf(value)})`).join(", ");
 
 /** The claims that can decide what a connection may do, as text. @param {string} token */
-export const grantOf = (token) => JSON.stringify({ ...userOf(token).claims, iat: 0, nbf: 0, exp: 0, jti: 0 });
+export function grantOf(token) {
+  const { claims } = userOf(token);
+  return JSON.stringify(Object.keys(claims).filter((name) => !kTokenClaims.includes(name)).sort().map((name) => [name, claims[name]]));
+}
 
 /** @param {string} value */
 const escapeClaim = (value) => value.includes(".") ? value.replace(/[/%]|:(?=\.)|=$/g, encodeURIComponent).replaceAll(".", "//") : value;

@@ -202,8 +202,11 @@ export class Reader {
         if (!expected) {
           if (this.#source?.incomplete.includes(keyOf(message) ?? "")) return loadAgain();  // its other parts come before the mark
           hasSkipped ||= message.headers.has("Pipit-Gap");
+          // A running subscription also reports the purges of other documents. Only a new one shows that the marked edit is gone.
+          const hasLostMark = message.gap && Number(message.headers.get("Nats-Last-Sequence")) < (this.#mark?.seq ?? 0);
+          if (hasLostMark) this.#gap = "new";  // a snapshot of this page could replace one that has the removed edits
           this.#receive(message);
-          return message.gap && readOn();
+          return hasLostMark && readOn();
         }
         // Browsers may round the nanoseconds of a time differently.
         if (message.seq !== expected.seq || Math.abs(message.time.getTime() - expected.time) > 1) return loadAgain();
@@ -220,7 +223,6 @@ export class Reader {
   #receive(message) {
     this.#mark = { seq: message.seq, time: message.time.getTime(), count: (this.#mark?.count ?? 0) + 1 };
     this.#schedule.sawEdit(message.seq, message.data.length);
-    if (message.gap) this.#gap = "new";  // a snapshot of this page could replace one that has the removed edits
     try {
       const update = this.#assembler.add(message), stateFrom = update && stateFromOf(message);
       if (stateFrom) this.#receiveState(this.#mark, stateFrom, update.length);
