@@ -127,10 +127,11 @@ class HistoryRead::Work {
     return from_first.value() - behind.value() == wanted;
   }
 
-  // False if the limit is for each of several subjects, or messages have their own times to live.
+  // False if a limit or rollups apply to each of several subjects, or messages have their own times to live.
   bool removes_oldest_first() const {
     const StreamConfig& config = stream_.config;
-    return !config.allow_msg_ttl && (config.max_msgs_per_subject <= 0 || !filter_.literal.empty());
+    const bool is_by_subject = config.max_msgs_per_subject > 0 || config.allow_rollup;
+    return !config.allow_msg_ttl && (!is_by_subject || !filter_.literal.empty());
   }
 
   // Whether an older matching message is still there, which limits would have removed first. `range` indexes HistoryBatch::gaps.

@@ -276,6 +276,17 @@ def each_gap_of_a_batch() -> None:
             equal([answer["through"], older(boss, "7.1.chat.none")["through"]], [last, 6])
 
 
+def a_rollup_is_a_gap() -> None:
+    with started(OPEN) as server, log_in(server) as boss:
+        create(boss, allow_rollup_hdrs=True)
+        for room in "ab":
+            store(boss, f"chat.{room}", room)
+        boss.request("chat.b", "sum", b"NATS/1.0\r\nNats-Rollup: sub\r\n\r\n")
+        store(boss, "chat.a", "a")
+        equal(take(follow(server, "AFTER.1.chat.*"), 2), [Stored("sum", 3, 1, "removed"), Stored("a", 4, 3)])
+        equal(take(follow(server, "AFTER.1.chat.a")), [Stored("a", 4, 1)])
+
+
 def a_stream_comes_and_goes():
     with started(OPEN) as server, log_in(server) as boss:
         reader = follow(server, "LAST.0.chat.a")
@@ -614,6 +625,6 @@ if __name__ == "__main__":
          stored_messages_then_new_ones, a_publisher_cannot_forge, permissions, accounts, reloads, removed_messages,
          a_stream_comes_and_goes, a_stream_is_restored, a_restart, copies, a_maximum_ends_it, scrolling_back,
          readers_join_while_messages_come, the_caught_up_marker, a_slow_reader_gets_the_marker_when_it_lacks_nothing,
-         other_rooms_are_no_gap, a_gap_between_messages, each_gap_of_a_batch, many_readers_of_one_client,
+         other_rooms_are_no_gap, a_gap_between_messages, each_gap_of_a_batch, a_rollup_is_a_gap, many_readers_of_one_client,
          the_limit_of_tokens_is_for_the_inner_subject,
          a_slow_reader_has_no_write_deadline, a_slow_reader_loses_nothing, formats_of_events, faults_of_the_configuration])
