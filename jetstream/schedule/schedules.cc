@@ -31,6 +31,14 @@ std::string next_text(const ScheduleTime& next, const proto::TimeZone* zone) {
   return proto::format_rfc3339(time);
 }
 
+// True if the newest committed message on the subject follows the schedule `seq`, and comes from a client.
+Result<bool> is_superseded(const StreamSetup& setup, std::string_view subject, uint64_t seq) {
+  const auto last = setup.store->last(setup.id, subject);
+  if (last.is_undecided()) return last.error();
+  return last.is_found() && last.value().seq > seq &&
+         PublishHeaders(last.value().headers)[Header::scheduler].empty();
+}
+
 // True if the schedule `seq` was deleted or rolled up, or if a client's message is the newest on its subject. Messages that
 // other schedules have sent there do not end it.
 Result<bool> has_ended(const StreamSetup& setup, std::string_view subject, uint64_t seq) {
@@ -40,17 +48,13 @@ Result<bool> has_ended(const StreamSetup& setup, std::string_view subject, uint6
   const auto newest = setup.store->find_last(setup.id, subject);
   if (!newest) return newest.error();
   if (newest.value() <= seq) return newest.value() < seq;
-  const auto last = setup.store->last(setup.id, subject);
-  if (last.is_undecided()) return last.error();
-  return last.is_found() && last.value().seq > seq &&
-         PublishHeaders(last.value().headers)[Header::scheduler].empty();
+  return is_superseded(setup, subject, seq);
 }
 
-// True unless the schedule `seq` still exists, or its deletion is known to be committed.
-bool may_be_restored(const StreamSetup& setup, std::string_view subject, uint64_t seq) {
-  const auto oldest = setup.store->find_first(setup.id, subject);
-  if (oldest && oldest.value() != 0 && oldest.value() <= seq) return false;
-  return !setup.store->read(setup.id, seq).is_gone();
+// True if the deletion of the schedule `seq` is committed.
+bool is_schedule_gone(const StreamSetup& setup, std::string_view subject, uint64_t seq) {
+  const auto message = setup.store->read(setup.id, seq);
+  return message.is_gone() || (message.is_found() && message.value().subject != subject);
 }
 
 }  // namespace
@@ -266,15 +270,19 @@ void Schedules::run(const StreamSetup& setup, int64_t now_ns, Sink& sink) {
 // False: to be tried again.
 bool Schedules::fire(const StreamSetup& setup, const Entry& entry, int64_t now_ns, Sink& sink) {
   const auto done = [&] {
-    // Within one commit, a power failure could keep the entry's deletion, but lose the sent message
-    // and the schedule's deletion. The schedule would then never run.
-    if (may_be_restored(setup, entry.subject, entry.seq)) return false;
     const auto removed = setup.store->remove(setup.schedules, {entry.at, entry.at}, false);
     sink.ended(entry.seq);
     return removed || removed.error().code == Errc::invalid_argument;
   };
+  // The entry stays until the schedule's end is committed. Otherwise a rollback or a power failure could restore the
+  // schedule without it.
+  const auto done_if_committed = [&] {
+    return (is_schedule_gone(setup, entry.subject, entry.seq) ||
+            is_superseded(setup, entry.subject, entry.seq).value_or(false)) &&
+           done();
+  };
   const auto ended = has_ended(setup, entry.subject, entry.seq);
-  if (ended && ended.value()) return done();
+  if (ended && ended.value()) return done_if_committed();
   const auto state = setup.store->committed(setup.id);
   if (!ended || !state || state.value().last_seq < entry.seq) return false;
   const auto schedule = setup.store->read(setup.id, entry.seq);
@@ -298,7 +306,7 @@ bool Schedules::fire(const StreamSetup& setup, const Entry& entry, int64_t now_n
   const Sent sent = send(setup, schedule.value(), next_text(*next, zone), sink, bytes);
   if (sent == Sent::later) return false;
   // A stream that does not take the message now may take the next one.
-  if (!next->repeats) return done();
+  if (!next->repeats) return sent == Sent::stored ? done_if_committed() : done();
   const int64_t wait_ns = permit ? sink.charge(*permit, bytes) : 0;
   stored(setup, entry.subject, entry.seq, std::max(next->at_ns, now_ns + wait_ns));
   return true;

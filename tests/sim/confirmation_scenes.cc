@@ -45,6 +45,11 @@ class Publisher {
 
 std::string with_id(const std::string& id) { return "Nats-Msg-Id: " + id + "\r\n"; }
 
+std::string due_in_a_second() {
+  return "Nats-Schedule: @at " + proto::format_unix_ns(SimClock().wall + SimJetStream::kSecondNs) +
+         "\r\nNats-Schedule-Target: S.out\r\n";
+}
+
 // Key purges and repeated ids wait for the tickets of earlier writes, which may already have failed.
 class Outages final : public Scene {
   void prepare(SimJetStream& server) override {
@@ -99,14 +104,28 @@ class NewSchedules final : public Scene {
     publisher_.expect_once("S.", payloads(server, "S", "S.out"));
   }
   void publish(SimJetStream& server) {
-    const std::string due = proto::format_unix_ns(SimClock().wall + SimJetStream::kSecondNs);
     for (const std::string& job : numbered("j", 7))
-      publisher_.send(
-          server, "S." + job + std::string(1900, 'x'), job,
-          with_id(job) + "Nats-Schedule: @at " + due + "\r\nNats-Schedule-Target: S.out\r\n");
+      publisher_.send(server, "S." + job + std::string(1900, 'x'), job,
+                      with_id(job) + due_in_a_second());
     publisher_.collect(server);
   }
   Publisher publisher_;
+};
+
+// The commit of a schedule's message fails while the reactor is still running that schedule.
+class RunningSchedules final : public Scene {
+  void prepare(SimJetStream& server) override {
+    create(server, "S", R"("allow_msg_schedules":true)");
+    must(server.request("S.later", "job", due_in_a_second()));
+  }
+  void act(SimJetStream& server) override {
+    server.commit_after_rollups();
+    server.pass(2);
+  }
+  void finish(SimJetStream& server) override {
+    const Texts sent = payloads(server, "S", "S.out");
+    expect(sent == Texts{"job"}, "the schedule has sent:" + joined(sent));
+  }
 };
 
 // An interest stream remembers the id of a message that no consumer wants. A rollback has to undo that.
@@ -128,7 +147,8 @@ class SkippedMessages final : public Scene {
 
 std::vector<NamedScene> confirmation_scenes() {
   return {named<Outages>("outages"), named<RetriedBatches>("retried_batches"),
-          named<NewSchedules>("new_schedules"), named<SkippedMessages>("skipped_messages")};
+          named<NewSchedules>("new_schedules"), named<RunningSchedules>("running_schedules"),
+          named<SkippedMessages>("skipped_messages")};
 }
 
 }  // namespace pipit::sim

@@ -54,6 +54,12 @@ class WatchedStore final : public js::store::StoreProxy {
   Result<Receipt> purge(Id id, Filter filter, uint64_t below, uint64_t keep) override {
     return watched(real_.purge(id, filter, below, keep));
   }
+  Result<Receipt> roll_up(Id id, Filter filter, uint64_t seq) override {
+    Result<Receipt> receipt = real_.roll_up(id, filter, seq);
+    if (after_rollup) after_rollup();
+    return receipt;
+  }
+  std::function<void()> after_rollup;
   // What StoreProxy leaves to the defaults, which never fear a cold cache.
   Result<js::store::StreamState> state_now(Id id) override { return real_.state_now(id); }
   Result<uint64_t> find_id_now(Id id, Text text, int64_t since_ns) override {
@@ -138,6 +144,10 @@ class SimJetStream final : js::store::StoreListener, js::Host {
     for (const std::string& inbox : unanswered_)
       for (const Received& each : take(inbox)) late.push_back(each);
     return late;
+  }
+  // From now on the store runs right after each rollup, as its thread can in the middle of the reactor's work.
+  void commit_after_rollups() {
+    store_->after_rollup = [this] { (void)commit(); };
   }
   // Runs the store alone, so the reactor has not yet seen the outcomes. False: it had nothing to do.
   bool commit() {
