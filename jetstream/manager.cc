@@ -71,7 +71,8 @@ Result<void> Manager::bring_back(bool running) {
   if (running) homes_.running();
   PIPIT_TRY(catalogue_->recover(clock_));
   inlet_ = std::make_unique<Inlet>(*this);
-  homes_.run(0, [this](Shard& shard) {
+  // A server that stops meanwhile needs no subscription.
+  (void)homes_.run(0, [this](Shard& shard) {
     if (shard.host() != nullptr)
       inlet_subscription_ = shard.host()->subscribe(std::string(api::kPrefix) + ">", "", *inlet_);
   });
@@ -165,7 +166,8 @@ void Manager::started() {
 
 void Manager::finish_requests() {
   if (!started_) return homes_.open_no_more();
-  homes_.run(0, [this](Shard& shard) {
+  // A closed shard has no subscriptions.
+  (void)homes_.run(0, [this](Shard& shard) {
     if (shard.host() != nullptr) shard.host()->unsubscribe(inlet_subscription_);
   });
   worker_->finish();
@@ -272,18 +274,18 @@ void Manager::run_waiting_requests() {
 void Manager::survey_consumers(std::function<void(ConsumerSurvey)> then) {
   worker_->push([this, then = std::move(then)] {
     settle_consumers();
-    then(look_at_consumers());
+    if (auto survey = look_at_consumers()) then(std::move(survey).value());
   });
 }
 
 void Manager::settle_consumers() { consumers_->settle_all(catalogue_->all()); }
 
-Manager::ConsumerSurvey Manager::look_at_consumers() const {
+Result<Manager::ConsumerSurvey> Manager::look_at_consumers() const {
   return consumers_->look_at_all(catalogue_->all());
 }
 
 // [any thread]
-std::vector<StreamStats> Manager::stats(std::string_view only) {
+Result<std::vector<StreamStats>> Manager::stats(std::string_view only) {
   std::vector<SetupRef> streams = catalogue_->all();
   if (!only.empty())
     std::erase_if(streams, [only](const SetupRef& each) { return each->name() != only; });

@@ -81,7 +81,8 @@ class Manager final : public StorageUser {
   // Its two halves, for a caller that does not want to hold up the API. [the worker] The first waits until earlier publishes
   // are committed. [a thread that may wait for reactors and the disk] The second takes long.
   void settle_consumers();
-  ConsumerSurvey look_at_consumers() const;
+  // Errc::closed, also from stats(): the server stops, or the account has lost JetStream.
+  Result<ConsumerSurvey> look_at_consumers() const;
   // [any thread] Runs `task` on the worker, which may read files; never if the server stops first.
   void run_on_worker(std::function<void()> task);
   // [in such a task] Executes the requests that wait now, which the task would otherwise overtake.
@@ -95,7 +96,7 @@ class Manager final : public StorageUser {
                                const std::vector<store::SequenceRange>& ranges);
   // All streams, or the one that is named, and the statistics of their consumers. It asks the store for nothing. Streams are looked at a few
   // hundred consumers at a time, so that reactors are not held up. [a thread that may wait for reactors]
-  std::vector<StreamStats> stats(std::string_view only = {});
+  Result<std::vector<StreamStats>> stats(std::string_view only = {});
 
   // StorageUser
   void more_is_safe() override;

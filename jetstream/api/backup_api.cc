@@ -25,32 +25,27 @@ std::string outcome_of(const Result<void>& outcome) {
 
 }  // namespace
 
-// Returns the current state of each consumer, without those deleted meanwhile.
-std::vector<ArchivedConsumer> BackupApi::consumers_of(const SetupRef& stream) {
-  std::vector<ArchivedConsumer> consumers;
+// Appends the current state of each consumer, without those deleted meanwhile.
+Result<void> BackupApi::read_consumers(const SetupRef& stream,
+                                       std::vector<ArchivedConsumer>& consumers) {
   const std::vector<ConsumerRef> all = stream->consumers->all();
   for (size_t at = 0; at < all.size(); at += kStatesAtOnce) {
-    const auto from = all.begin() + static_cast<ptrdiff_t>(at);
-    const auto to = all.begin() + static_cast<ptrdiff_t>(std::min(at + kStatesAtOnce, all.size()));
-    using States = std::vector<std::pair<ConsumerRef, std::string>>;
-    const auto states = std::make_shared<States>();
-    const bool ran =
-        homes_.run(homes_.of(stream->name()),
-                   [states, stream, some = std::vector<ConsumerRef>(from, to)](Shard& shard) {
-                     Stream* const there = shard.find(stream->name());
-                     if (there == nullptr) return;
-                     for (const ConsumerRef& each : some)
-                       if (auto state = there->consumers().state_of(each->name()))
-                         states->emplace_back(each, std::move(*state));
-                   });
-    if (!ran) break;  // the server is stopping, and the reactor may still write to `states`
-    for (const auto& [consumer, encoded] : *states) {
+    std::vector<std::pair<ConsumerRef, std::string>> states;
+    const auto read_states = [&](Shard& shard) {
+      Stream* const there = shard.find(stream->name());
+      if (there == nullptr) return;
+      for (size_t i = at; i < std::min(at + kStatesAtOnce, all.size()); ++i)
+        if (auto state = there->consumers().state_of(all[i]->name()))
+          states.emplace_back(all[i], std::move(*state));
+    };
+    PIPIT_TRY(homes_.run(homes_.of(stream->name()), read_states));
+    for (const auto& [consumer, encoded] : states) {
       DeliveryState state(consumer->rules().ack_policy, 1);
       if (!consumer->rules().direct && state.decode(encoded))
         consumers.push_back({consumer->config(), consumer->created_ns(), state.values()});
     }
   }
-  return consumers;
+  return {};
 }
 
 std::optional<ApiError> BackupApi::snapshot(const SetupRef& stream, const ChunkSender::Wish& wish,
@@ -71,7 +66,9 @@ std::optional<ApiError> BackupApi::snapshot(const SetupRef& stream, const ChunkS
     state.value().subjects = subjects.value();
   // Consumers are read after the message snapshot, so messages acknowledged until now are not
   // redelivered.
-  if (consumers) backup->consumers = consumers_of(stream);
+  if (consumers)
+    if (const auto read = read_consumers(stream, backup->consumers); !read)
+      return failed(read.error());
   state.value().consumers = backup->consumers.size();
   backup->state = out.state = state.value();
   backup->state.created_ns = stream->created_ns;

@@ -47,7 +47,7 @@ class BackupApi {
   std::optional<ApiError> restore(const SetupRef& stream, std::string& deliver_subject);
 
  private:
-  std::vector<ArchivedConsumer> consumers_of(const SetupRef& stream);
+  Result<void> read_consumers(const SetupRef& stream, std::vector<ArchivedConsumer>& consumers);
   void send(const SetupRef& stream, Backup& backup, const ChunkSender::Wish& wish);
   void receive(const SetupRef& stream, const std::shared_ptr<ChunkReceiver>& chunks,
                Host::Subscription subscription);

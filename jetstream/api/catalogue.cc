@@ -141,11 +141,10 @@ Result<void> Catalogue::recover(store::Clock& clock) {
   }
   for (const SetupRef& setup : defined) {
     const int64_t began_ns = clock.monotonic_ns();
-    const auto opened = std::make_shared<bool>(false);
-    if (!homes_.run(homes_.of(setup->name()),
-                    [opened, setup](Shard& shard) { *opened = shard.open(setup); }))
-      return {};  // the server stops
-    if (!*opened) {
+    const auto opened =
+        homes_.run(homes_.of(setup->name()), [&](Shard& shard) { return shard.open(setup); });
+    if (!opened) return {};  // the server stops
+    if (!opened.value()) {
       set_aside(*setup, store_name(setup->name()), "one of its subjects cannot be subscribed to");
       continue;
     }
@@ -277,11 +276,10 @@ std::optional<ApiError> Catalogue::create(StreamConfig config, int64_t now_ns, S
       unmade_.insert(setup->id);
     return stream_error(JsErr::stream_create, safe.error());
   }
-  const auto opened = std::make_shared<bool>(false);
-  if (!homes_.run(homes_.of(setup->name()),
-                  [opened, setup](Shard& shard) { *opened = shard.open(setup); }))
-    return api_error(JsErr::stream_create, "the server is shutting down");
-  if (!*opened) {
+  const auto opened =
+      homes_.run(homes_.of(setup->name()), [&](Shard& shard) { return shard.open(setup); });
+  if (!opened) return api_error(JsErr::stream_create, opened.error().text);
+  if (!opened.value()) {
     // Nobody was told of it: the next start does not find it either.
     (void)setup->store->delete_stream(setup->id);
     setup->internal->drop(setup->id);
@@ -346,7 +344,8 @@ std::optional<ApiError> Catalogue::remove(const StreamSetup& stream) {
   const auto state = stream.store->state_now(stream.id);
   if (!safe && (state || state.error().code != Errc::invalid_argument)) {
     if (open != nullptr) {
-      homes_.run(home, [open](Shard& shard) {
+      // A closed shard serves nobody, so it needs neither this task nor the one below.
+      (void)homes_.run(home, [&](Shard& shard) {
         shard.update(open);
         if (Stream* const there = shard.find_same(*open)) there->consumers().wake_all();
       });
@@ -355,7 +354,7 @@ std::optional<ApiError> Catalogue::remove(const StreamSetup& stream) {
     return stream_error(JsErr::stream_delete, safe.error());
   }
   followers_->drop(stream);
-  homes_.run(home, [name](Shard& shard) { shard.close(name); });
+  (void)homes_.run(home, [&](Shard& shard) { shard.close(name); });
   standing_.remove(name);
   stream.internal->drop(stream.id);
   if (stream.config.mirror || !stream.config.sources.empty()) SourceNotes(stream).keep_only({});

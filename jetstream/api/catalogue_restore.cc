@@ -93,8 +93,8 @@ std::optional<ApiError> Catalogue::finish_restore(const Restored& restored, Setu
   if (!restored.is_moved) setup->restored_ns = setup->created_ns;
   if (restored.created_ns != 0) setup->created_ns = restored.created_ns;
   commits_.begin();
-  const auto consumers = std::make_shared<RestoredConsumers>(restored.consumers);
-  if (auto noted = note_consumers(*setup, *consumers); !noted) return failed(noted.error());
+  RestoredConsumers consumers = restored.consumers;
+  if (auto noted = note_consumers(*setup, consumers); !noted) return failed(noted.error());
   // An earlier disk failure may have rolled back the last messages.
   const auto state = setup->store->state(setup->id);
   if (!state) return failed(state.error());
@@ -107,12 +107,10 @@ std::optional<ApiError> Catalogue::finish_restore(const Restored& restored, Setu
   const store::Receipt& receipt = changed.value();
   if (auto safe = commits_.wait(receipt.ticket, setup->ack_when, receipt.through); !safe)
     return failed(safe.error());
-  const auto opened = std::make_shared<bool>(false);
-  const bool ran = homes_.run(homes_.of(setup->name()), [opened, setup, consumers](Shard& shard) {
-    *opened = shard.open(setup, consumers.get());
-  });
-  if (!ran) return failed({Errc::closed, 0, "restore", "the server is shutting down"});
-  if (!*opened)
+  const auto opened = homes_.run(homes_.of(setup->name()),
+                                 [&](Shard& shard) { return shard.open(setup, &consumers); });
+  if (!opened) return failed(opened.error());
+  if (!opened.value())
     return failed({Errc::closed, 0, "restore", "cannot subscribe to the stream's subjects"});
   set_aside_.erase(setup->name());
   keep(setup);

@@ -103,10 +103,11 @@ Error backlog_remains() {
 Awaited::Signal ConsumerApi::await_releases(const SetupRef& stream) {
   if (stream->config.retention != Retention::interest) return nullptr;
   auto signal = std::make_shared<std::atomic<Awaited::Event>>(Awaited::Event::succeeded);
-  homes_.run(homes_.of(stream->name()), [stream, signal, &commits = commits_](Shard& shard) {
+  const auto ran = homes_.run(homes_.of(stream->name()), [&](Shard& shard) {
     if (Stream* const there = shard.find_same(*stream))
-      signal_when_done(there->consumers().sweep(), signal, commits);
+      signal_when_done(there->consumers().sweep(), signal, commits_);
   });
+  if (!ran) *signal = Awaited::Event::failed;
   return signal;
 }
 
@@ -120,43 +121,35 @@ std::string ConsumerApi::new_name(const StreamSetup& stream) const {
 
 // Runs `action` on the stream's reactor, and stores its ticket in `change`.
 std::optional<ApiError> ConsumerApi::apply(
-    ConsumerChange& change, std::function<Result<store::Ticket>(Consumers&)> action) {
+    ConsumerChange& change, const std::function<Result<store::Ticket>(Consumers&)>& action) {
   const StreamSetup& stream = *change.stream;
-  // Shared, because the reactor may still write to it after this thread has given up.
-  struct Applied {
-    ConsumerChange change;
-    Result<store::Ticket> ticket;
-  };
-  const auto applied = std::make_shared<Applied>(
-      Applied{change, Error{Errc::invalid_argument, 0, "consumer", "its stream was deleted"}});
-  if (!homes_.run(homes_.of(stream.name()), [applied, &commits = commits_,
-                                             action = std::move(action)](Shard& shard) {
-        Stream* const there = shard.find_same(*applied->change.stream);
+  Result<store::Ticket> ticket =
+      Error{Errc::invalid_argument, 0, "consumer", "its stream was deleted"};
+  const auto ran =
+      homes_.run(homes_.of(stream.name()), [&](Shard& shard) {
+        Stream* const there = shard.find_same(stream);
         if (there == nullptr) return;
         BacklogSweep* const sweep = there->setup().config.retention == Retention::interest
                                         ? &there->consumers().sweep()
                                         : nullptr;
         const uint64_t releases = sweep != nullptr ? sweep->releases() : 0;
-        applied->ticket = action(there->consumers());
+        ticket = action(there->consumers());
         if (sweep != nullptr && sweep->releases() != releases) {
-          applied->change.swept =
-              std::make_shared<std::atomic<Awaited::Event>>(Awaited::Event::succeeded);
-          signal_when_done(*sweep, applied->change.swept, commits);
+          change.swept = std::make_shared<std::atomic<Awaited::Event>>(Awaited::Event::succeeded);
+          signal_when_done(*sweep, change.swept, commits_);
         }
-        if (applied->ticket && applied->ticket.value() == 0)
-          announce_change(shard, applied->change);
-      }))
-    return api_error(JsErr::consumer_store_failed, "the server is shutting down");
-  change.swept = applied->change.swept;
-  if (!applied->ticket) {
-    const Error& error = applied->ticket.error();
+        if (ticket && ticket.value() == 0) announce_change(shard, change);
+      });
+  if (!ran) return api_error(JsErr::consumer_store_failed, ran.error().text);
+  if (!ticket) {
+    const Error& error = ticket.error();
     mark_unsaved(change.state.consumer);
     return api_error(
         error.code == Errc::conflict ? JsErr::consumer_create : JsErr::consumer_store_failed,
         error.text);
   }
-  if (applied->ticket.value() == 0) return {};
-  change.ticket = applied->ticket.value();
+  if (ticket.value() == 0) return {};
+  change.ticket = ticket.value();
   std::erase_if(uncommitted_, [&](const Uncommitted& each) {
     return each.stream == stream.id || commits_.is_over(each.ticket, each.when);
   });
@@ -176,9 +169,10 @@ std::optional<ApiError> ConsumerApi::complete(ConsumerChange& change,
   }
   if (change.ticket == 0) return {};
   if (committed) {
+    // The change is stored, even if the shard has closed and cannot announce it.
     if (needs_announcement(change))
-      homes_.run(homes_.of(change.stream->name()),
-                 [copy = change](Shard& shard) { announce_change(shard, copy); });
+      (void)homes_.run(homes_.of(change.stream->name()),
+                       [&](Shard& shard) { announce_change(shard, change); });
     return {};
   }
   if (change.before == nullptr) {
@@ -256,23 +250,22 @@ std::optional<ApiError> ConsumerApi::add(ConsumerChange& change, ConsumerConfig 
   if (!config.mem_storage && !config.direct) notes = ConsumerLog::open(*stream);
   if (!notes) return api_error(JsErr::consumer_store_failed, notes.error().text);
   const ConsumerRef consumer = stream->consumers->make(config, created_ns, notes.value());
-  auto found = find_start(*stream, config);
+  const auto found = find_start(*stream, config);
   if (!found) return api_error(JsErr::consumer_store_failed, found.error().text);
-  const auto start = std::make_shared<const ConsumerStart>(std::move(found).value());
+  const ConsumerStart& start = found.value();
   ConsumerState& out = change.state;
   out.consumer = consumer;
-  const auto is_bound = std::make_shared<bool>(false);
   const bool may_inherit =
       may_inherit_backlog(change) && config.deliver_policy != DeliverPolicy::newest;
-  if (auto failed = apply(change, [=](Consumers& consumers) -> Result<store::Ticket> {
+  if (auto failed = apply(change, [&](Consumers& consumers) -> Result<store::Ticket> {
         if (may_inherit && consumers.sweep().has_failed()) return backlog_remains();
-        *is_bound = consumer->rules().is_push() && consumers.is_bound(consumer->rules());
-        return consumers.add(consumer, *start, true);
+        out.report.push_bound =
+            consumer->rules().is_push() && consumers.is_bound(consumer->rules());
+        return consumers.add(consumer, start, true);
       }))
     return failed;
-  out.report.delivered.stream = out.report.ack_floor.stream = start->told_seq - 1;
-  out.report.push_bound = *is_bound;
-  out.pending = start->pending.messages;
+  out.report.delivered.stream = out.report.ack_floor.stream = start.told_seq - 1;
+  out.pending = start.pending.messages;
   return {};
 }
 
@@ -292,13 +285,11 @@ void ConsumerApi::begin(const SetupRef& stream, const ConsumerRef& consumer) {
 }
 
 // True if the push consumer's deliver subject has a subscriber.
-bool ConsumerApi::is_heard(const SetupRef& stream, const ConsumerRef& consumer) {
-  const auto heard = std::make_shared<bool>(false);
-  const bool ran = homes_.run(homes_.of(stream->name()), [heard, stream, consumer](Shard& shard) {
-    if (Stream* const there = shard.find_same(*stream))
-      *heard = there->consumers().is_bound(consumer->rules());
+Result<bool> ConsumerApi::is_heard(const SetupRef& stream, const ConsumerRef& consumer) {
+  return homes_.run(homes_.of(stream->name()), [&](Shard& shard) {
+    Stream* const there = shard.find_same(*stream);
+    return there != nullptr && there->consumers().is_bound(consumer->rules());
   });
-  return ran && *heard;
 }
 
 std::optional<ApiError> ConsumerApi::update(ConsumerChange& change, ConsumerConfig config) {
@@ -308,8 +299,9 @@ std::optional<ApiError> ConsumerApi::update(ConsumerChange& change, ConsumerConf
     config.inactive_threshold_ns = kUnusedNs;
   const bool moves =
       old->rules().is_push() && old->rules().deliver_subject != config.deliver_subject;
-  const bool heard = moves && is_heard(stream, old);
-  if (auto fault = check_consumer_update(old->config(), config, heard)) return fault;
+  const Result<bool> heard = moves ? is_heard(stream, old) : Result<bool>(false);
+  if (!heard) return api_error(JsErr::consumer_store_failed, heard.error().text);
+  if (auto fault = check_consumer_update(old->config(), config, heard.value())) return fault;
   const ConsumerRef now = stream->consumers->make(config, old->created_ns(), old->notes());
   change.state.consumer = now;
   const bool is_stored =
@@ -323,7 +315,7 @@ std::optional<ApiError> ConsumerApi::update(ConsumerChange& change, ConsumerConf
   if (change.is_tentative) kind = Consumers::Update::tentative;
   const bool may_inherit =
       may_inherit_backlog(change) && now->filter().patterns() != old->filter().patterns();
-  return apply(change, [=](Consumers& consumers) -> Result<store::Ticket> {
+  return apply(change, [&](Consumers& consumers) -> Result<store::Ticket> {
     if (may_inherit && consumers.sweep().has_failed()) return backlog_remains();
     return consumers.update(now, kind);
   });
@@ -365,6 +357,8 @@ std::optional<ApiError> ConsumerApi::reset(ConsumerChange& change, uint64_t& seq
   const ConsumerConfig config = consumer->config();
   ConsumerState before;
   if (!look(stream, consumer, before)) return api_error(JsErr::consumer_invalid_reset, "closed");
+  if (before.fault && before.fault->code == Errc::closed)
+    return api_error(JsErr::consumer_store_failed, before.fault->text);
   if (seq == 0) {
     seq = before.report.ack_floor.stream + 1;
   } else if (config.deliver_policy == DeliverPolicy::by_start_sequence) {
@@ -397,18 +391,14 @@ std::optional<ApiError> ConsumerApi::reset(ConsumerChange& change, uint64_t& seq
 
 std::optional<ApiError> ConsumerApi::replay(ConsumerChange& change, ReplayOrder& order) {
   homes_.catch_up(change.stream->name());  // apply the earlier acknowledgements first
-  const auto shared = std::make_shared<ReplayOrder>(std::move(order));
-  if (auto failed = apply(change, [consumer = change.before, shared](Consumers& consumers) {
-        return consumers.replay(consumer->name(), *shared);
-      }))
-    return failed;
-  order = std::move(*shared);
-  return {};
+  return apply(
+      change, [&](Consumers& consumers) { return consumers.replay(change.before->name(), order); });
 }
 
 void ConsumerApi::messages_went(const SetupRef& stream, uint64_t seq) {
   if (stream->consumers->count() == 0) return;
-  homes_.run(homes_.of(stream->name()), [stream, seq](Shard& shard) {
+  // The consumers of a closed shard notice removals and purges when they are recovered.
+  (void)homes_.run(homes_.of(stream->name()), [&](Shard& shard) {
     Stream* const there = shard.find_same(*stream);
     if (there == nullptr) return;
     if (seq != 0) there->consumers().deleted(seq);
@@ -427,7 +417,7 @@ void ConsumerApi::purged(const SetupRef& stream, const std::string& pattern,
     if (const auto left = stream->store->list(stream->id, filter_of(pattern), below, 1))
       matching_below = left.value().empty() ? committed_seq + 1
                                             : std::min(left.value().front(), committed_seq + 1);
-  homes_.run(homes_.of(stream->name()), [stream, below, pattern, matching_below](Shard& shard) {
+  (void)homes_.run(homes_.of(stream->name()), [&](Shard& shard) {
     if (Stream* const there = shard.find_same(*stream); there != nullptr && below > 0)
       there->consumers().purged(below, pattern, matching_below);
   });
@@ -438,22 +428,27 @@ std::optional<ApiError> ConsumerApi::unpin(const SetupRef& stream, const Consume
   const auto& groups = consumer->rules().priority_groups;
   if (std::find(groups.begin(), groups.end(), group) == groups.end())
     return api_error(JsErr::consumer_invalid_group);
-  homes_.run(homes_.of(stream->name()), [stream, consumer, group](Shard& shard) {
+  const auto ran = homes_.run(homes_.of(stream->name()), [&](Shard& shard) {
     if (Stream* const there = shard.find_same(*stream))
       there->consumers().unpin(consumer->name(), group);
   });
+  if (!ran) return api_error(JsErr::consumer_store_failed, ran.error().text);
   return {};
 }
 
 bool ConsumerApi::look(const SetupRef& stream, const ConsumerRef& consumer, ConsumerState& out) {
-  const auto report = std::make_shared<std::optional<ConsumerReport>>();
-  const bool ran = homes_.run(homes_.of(stream->name()), [report, stream, consumer](Shard& shard) {
-    if (Stream* const there = shard.find_same(*stream))
-      *report = there->consumers().report(consumer->name());
+  auto report = homes_.run(homes_.of(stream->name()), [&](Shard& shard) {
+    Stream* const there = shard.find_same(*stream);
+    return there != nullptr ? there->consumers().report(consumer->name()) : std::nullopt;
   });
-  if (!ran || !*report) return false;
+  if (!report) {
+    out.fault = report.take_error();
+    return true;
+  }
+  std::optional<ConsumerReport>& found = report.value();
+  if (!found) return false;
   out.consumer = consumer;
-  out.report = **report;
+  out.report = std::move(*found);
   const auto pending = count_pending(*stream, out.report);
   out.pending = pending.value_or(0);
   if (!pending) out.fault = pending.error();

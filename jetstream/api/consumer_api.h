@@ -31,7 +31,7 @@ struct ConsumerState {
   ConsumerRef consumer;
   ConsumerReport report;
   uint64_t pending = 0;             // undelivered messages
-  std::optional<Error> fault = {};  // why ConsumerApi::look() could not count them
+  std::optional<Error> fault = {};  // why ConsumerApi::look() could not read the state
 };
 
 // A change of one consumer, from its request until its commit.
@@ -88,7 +88,7 @@ class ConsumerApi {
   void purged(const SetupRef& stream, const std::string& pattern, uint64_t committed_seq);
   std::optional<ApiError> unpin(const SetupRef& stream, const ConsumerRef& consumer,
                                 const std::string& group);
-  // Reads a consumer's state, counting only committed messages. False if it no longer exists.
+  // Reads a consumer's state, counting only committed messages. False if it no longer exists; otherwise check `out.fault`.
   bool look(const SetupRef& stream, const ConsumerRef& consumer, ConsumerState& out);
   // [the reactor of `there`] Like look(), but also returns false if the request would have to wait.
   bool look_now(Stream& there, const StreamSetup& stream, const ConsumerRef& consumer,
@@ -96,10 +96,11 @@ class ConsumerApi {
   // Consumers by stream name, each list sorted by consumer name.
   using Survey = std::map<std::string, std::vector<ConsumerState>, std::less<>>;
   // [a thread that may wait for reactors and the disk] Call settle_all() first, so that earlier publishes count.
-  Survey look_at_all(const std::vector<SetupRef>& streams) const;
+  // The errors of this and of stats() are those of Homes::run().
+  Result<Survey> look_at_all(const std::vector<SetupRef>& streams) const;
   void settle_all(const std::vector<SetupRef>& streams);
   // [a thread that may wait for reactors] Cheaper than look_at_all(): it does not ask the store.
-  std::vector<StreamStats> stats(const std::vector<SetupRef>& streams) const;
+  Result<std::vector<StreamStats>> stats(const std::vector<SetupRef>& streams) const;
   // Deletes the consumer in the store only, and returns the ticket. It keeps running until remove().
   static Result<store::Ticket> forget(ConsumerChange& change);
   // `is_forgotten`: the ticket of forget() has committed.
@@ -123,10 +124,10 @@ class ConsumerApi {
   std::optional<ApiError> update(ConsumerChange& change, ConsumerConfig config);
   std::optional<ApiError> check_room(const ConsumerContext& context, const StreamSetup& stream,
                                      const ConsumerConfig& config) const;
-  bool is_heard(const SetupRef& stream, const ConsumerRef& consumer);
+  Result<bool> is_heard(const SetupRef& stream, const ConsumerRef& consumer);
   std::string new_name(const StreamSetup& stream) const;
   std::optional<ApiError> apply(ConsumerChange& change,
-                                std::function<Result<store::Ticket>(Consumers&)> action);
+                                const std::function<Result<store::Ticket>(Consumers&)>& action);
   void mark_unsaved(const ConsumerRef& consumer);
 
   const Settings& settings_;

@@ -1,6 +1,5 @@
 // Reports the state of all consumers of a stream, for monitoring.
 #include <algorithm>
-#include <memory>
 #include <optional>
 #include <utility>
 
@@ -17,8 +16,8 @@ constexpr size_t kSurveyStep = 128;
 // the index of the stream, the consumer and the result. One step covers several streams, because the wait for a reactor takes
 // longer than its work.
 template <class Found, class Read, class Accept>
-void visit_consumers(Homes& homes, const std::vector<SetupRef>& streams, Read read,
-                     const Accept& accept) {
+Result<void> visit_consumers(Homes& homes, const std::vector<SetupRef>& streams, Read read,
+                             const Accept& accept) {
   struct Item {
     size_t index;
     SetupRef stream;
@@ -26,28 +25,28 @@ void visit_consumers(Homes& homes, const std::vector<SetupRef>& streams, Read re
     std::optional<Found> found;
   };
   std::vector<std::vector<Item>> steps(homes.count());
-  const auto run_step = [&](size_t home) {
-    if (steps[home].empty()) return;
-    // Shared, because the reactor may still write to it after this thread has given up.
-    const auto step = std::make_shared<std::vector<Item>>(std::exchange(steps[home], {}));
-    const bool has_run = homes.run(home, [step, read](Shard& shard) {
-      for (Item& item : *step)
+  const auto run_step = [&](size_t home) -> Result<void> {
+    if (steps[home].empty()) return {};
+    std::vector<Item> step = std::exchange(steps[home], {});
+    auto ran = homes.run(home, [&](Shard& shard) {
+      for (Item& item : step)
         if (Stream* const there = shard.find(item.stream->name()))
           item.found = (there->consumers().*read)(item.consumer->name());
     });
-    if (!has_run) return;
-    for (Item& item : *step)
+    for (Item& item : step)
       if (item.found) accept(item.index, item.consumer, std::move(*item.found));
+    return ran;
   };
   for (size_t index = 0; index < streams.size(); ++index) {
     const SetupRef& stream = streams[index];
     const size_t home = homes.of(stream->name());
     for (const ConsumerRef& consumer : stream->consumers->all()) {
       steps[home].push_back({index, stream, consumer, {}});
-      if (steps[home].size() == kSurveyStep) run_step(home);
+      if (steps[home].size() == kSurveyStep) PIPIT_TRY(run_step(home));
     }
   }
-  for (size_t home = 0; home < steps.size(); ++home) run_step(home);
+  for (size_t home = 0; home < steps.size(); ++home) PIPIT_TRY(run_step(home));
+  return {};
 }
 
 }  // namespace
@@ -75,9 +74,9 @@ void ConsumerApi::settle_all(const std::vector<SetupRef>& streams) {
   (void)commits_.wait(latest, when);
 }
 
-ConsumerApi::Survey ConsumerApi::look_at_all(const std::vector<SetupRef>& streams) const {
+Result<ConsumerApi::Survey> ConsumerApi::look_at_all(const std::vector<SetupRef>& streams) const {
   Survey survey;
-  visit_consumers<ConsumerReport>(
+  const auto visited = visit_consumers<ConsumerReport>(
       homes_, streams, &Consumers::report,
       [&](size_t stream, const ConsumerRef& consumer, ConsumerReport report) {
         // A backlog that cannot be counted must not look empty, so it gets its upper bound.
@@ -88,19 +87,22 @@ ConsumerApi::Survey ConsumerApi::look_at_all(const std::vector<SetupRef>& stream
             count_pending(setup, report).value_or(report.lasts + std::min(most, state.messages));
         survey[streams[stream]->name()].push_back({consumer, std::move(report), pending});
       });
+  if (!visited) return visited.error();
   return survey;
 }
 
-std::vector<StreamStats> ConsumerApi::stats(const std::vector<SetupRef>& streams) const {
+Result<std::vector<StreamStats>> ConsumerApi::stats(const std::vector<SetupRef>& streams) const {
   std::vector<StreamStats> all;
   for (const SetupRef& stream : streams) {
     all.push_back({stream, {}});
     all.back().consumers.reserve(stream->consumers->count());
   }
-  visit_consumers<ConsumerStats>(homes_, streams, &Consumers::stats,
-                                 [&](size_t stream, const ConsumerRef&, ConsumerStats stats) {
-                                   all[stream].consumers.push_back(std::move(stats));
-                                 });
+  const auto visited =
+      visit_consumers<ConsumerStats>(homes_, streams, &Consumers::stats,
+                                     [&](size_t stream, const ConsumerRef&, ConsumerStats stats) {
+                                       all[stream].consumers.push_back(std::move(stats));
+                                     });
+  if (!visited) return visited.error();
   return all;
 }
 

@@ -116,8 +116,8 @@ bool Follower::step(const Progress& progress) {
       check_.compare(origin->life_ns(), state.value());
     tell(check_.error());
   }
-  const auto work = std::make_shared<Work>();
-  Copies& copies = work->copies;
+  Work work;
+  Copies& copies = work.copies;
   const bool is_read = read(*origin, copies);
   see(copies.messages.size());
   at_rest(next_, copies.messages.size() + beyond_);
@@ -130,7 +130,7 @@ bool Follower::step(const Progress& progress) {
   }
   const uint64_t behind = copies.messages.empty() ? next_ : copies.messages.back().seq + 1;
   if (!deliver(work)) return false;
-  const CopyOutcome& outcome = work->outcome;
+  const CopyOutcome& outcome = work.outcome;
   if (outcome.moved) {
     met_.reset();  // begins again behind what is there
     begun_ = false;
@@ -169,7 +169,8 @@ bool Follower::meet(const SetupRef& origin) {
   if (const auto found = find_start(origin, state.value()); !found) {
     begun_ = false;
     met_.reset();
-    if (found.error().code != Errc::invalid_argument) refused(found.error());
+    if (found.error().code != Errc::invalid_argument && found.error().code != Errc::closed)
+      refused(found.error());
     return false;
   }
   tell(check_.error());
@@ -191,7 +192,9 @@ Result<void> Follower::find_start(const SetupRef& origin, const store::Committed
   }
   if (std::string fault = origin->consumers->fault(); !fault.empty())
     return Error{Errc::io, 0, "follower", std::move(fault)};
-  const auto former = inherited_.find(world_.homes, origin, origin_);
+  const auto found = inherited_.find(world_.homes, origin, origin_);
+  if (!found) return found.error();
+  const std::optional<InheritedConsumer::Found>& former = found.value();
   // A restore has taken the consumer back in time, or put it ahead of other copies.
   continues_ = former && former->fits && origin->restored_ns == 0 && inherited_.is_marked();
   const auto first = begin(*origin, state);
@@ -320,18 +323,15 @@ bool Follower::read(const StreamSetup& origin, Copies& copies) {
   return is_read;
 }
 
-// False: the stream is not there any more, or the server stops and the batch is the reactor's.
-bool Follower::deliver(const std::shared_ptr<Work>& work) {
-  const bool ran = world_.homes.run(world_.homes.of(stream_->name()),
-                                    [self = shared_from_this(), work](Shard& shard) {
-                                      Stream* const target = shard.find_same(*self->stream_);
-                                      if (target == nullptr) return;
-                                      work->outcome = self->hand_over(*target, work->copies);
-                                      work->done = true;
-                                    });
-  // Nobody knows whether it still runs: whoever handed it over again might store it twice.
-  if (!ran) stopped_ = true;
-  return ran && work->done;
+// False: the stream is not there any more, or the server stops.
+bool Follower::deliver(Work& work) {
+  const auto is_there = world_.homes.run(world_.homes.of(stream_->name()), [&](Shard& shard) {
+    Stream* const target = shard.find_same(*stream_);
+    if (target != nullptr) work.outcome = hand_over(*target, work.copies);
+    return target != nullptr;
+  });
+  if (!is_there) stopped_ = true;
+  return is_there.value_or(false);
 }
 
 void Follower::set_refusal(const std::string& why) {

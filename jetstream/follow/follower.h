@@ -58,7 +58,7 @@ struct FollowReport {
   uint64_t caught_up_seq = 0;  // RemoteOrigin::caught_up_seq(), once that message is committed
 };
 
-class Follower : public std::enable_shared_from_this<Follower> {
+class Follower {
  public:
   static constexpr size_t kBatchMessages = 512, kBatchBytes = 1 << 20;
   static constexpr int64_t kRetryNs = 1'000'000'000;
@@ -130,7 +130,6 @@ class Follower : public std::enable_shared_from_this<Follower> {
   struct Work {
     Copies copies;
     CopyOutcome outcome;
-    bool done = false;
   };
   bool settled(const store::Commits& commits);
   bool step_remote();
@@ -144,7 +143,7 @@ class Follower : public std::enable_shared_from_this<Follower> {
   Result<uint64_t> brought_from(const StreamSetup& origin) const;
   // False: the disk has failed.
   bool read(const StreamSetup& origin, Copies& copies);
-  bool deliver(const std::shared_ptr<Work>& work);
+  bool deliver(Work& work);
   void refused(const Error& error);
   void set_refusal(const std::string& why);
   void tell(std::optional<ApiError> error);

@@ -51,20 +51,20 @@ bool Follower::step_remote() {
 }
 
 bool Follower::hand_over_remote(std::vector<store::StoredMessage>& messages) {
-  const auto work = std::make_shared<Work>();
-  prepare(work->copies);
-  if (messages.empty() && work->copies.skip_to == 0) return false;
-  work->copies.messages = std::move(messages);
+  Work work;
+  prepare(work.copies);
+  if (messages.empty() && work.copies.skip_to == 0) return false;
+  work.copies.messages = std::move(messages);
   messages.clear();
-  if (!deliver(work) || work->outcome.moved) {
+  if (!deliver(work) || work.outcome.moved) {
     begun_ = false;  // the batch is dropped, so the next step must not acknowledge it
     return false;
   }
-  const CopyOutcome& outcome = work->outcome;
+  const CopyOutcome& outcome = work.outcome;
   taken(outcome);
   ticket_ = outcome.ticket;
   under_way_ = outcome.through;
-  auto& copies = work->copies.messages;
+  auto& copies = work.copies.messages;
   const auto rest = copies.begin() + static_cast<ptrdiff_t>(outcome.taken);
   if (outcome.taken > 0) copied_ = std::prev(rest)->seq;
   messages.assign(std::make_move_iterator(rest), std::make_move_iterator(copies.end()));

@@ -1,7 +1,6 @@
 #include "jetstream/follow/inherited_consumer.h"
 
 #include <algorithm>
-#include <memory>
 #include <vector>
 
 #include "jetstream/consumer/delivery_state.h"
@@ -59,30 +58,31 @@ void InheritedConsumer::unmark() const {
 
 bool InheritedConsumer::is_marked() const { return mark_value() > 0; }
 
-std::optional<InheritedConsumer::Found> InheritedConsumer::find(Homes& homes,
-                                                                const SetupRef& origin,
-                                                                const Origin& wanted) const {
+Result<std::optional<InheritedConsumer::Found>> InheritedConsumer::find(
+    Homes& homes, const SetupRef& origin, const Origin& wanted) const {
   const ConsumerRef consumer = origin->consumers->find(name());
-  if (consumer == nullptr || !consumer->rules().sourcing) return std::nullopt;
-  const auto encoded = std::make_shared<std::optional<std::string>>();
-  const bool ran = homes.run(homes.of(origin->name()), [encoded, origin, consumer](Shard& shard) {
-    if (Stream* const there = shard.find_same(*origin))
-      *encoded = there->consumers().state_of(consumer->name());
+  if (consumer == nullptr || !consumer->rules().sourcing) return std::optional<Found>();
+  const auto read = homes.run(homes.of(origin->name()), [&](Shard& shard) {
+    Stream* const there = shard.find_same(*origin);
+    return there != nullptr ? there->consumers().state_of(consumer->name()) : std::nullopt;
   });
+  if (!read) return read.error();
+  const std::optional<std::string>& encoded = read.value();
   DeliveryState state(consumer->rules().ack_policy, 1);
-  if (!ran || !*encoded || !state.decode(**encoded)) return std::nullopt;
-  return Found{
-      state.pending().empty() ? state.delivered().stream + 1 : state.pending().begin()->first,
-      consumer->created_ns() >= stream_.created_ns &&
-          are_same_filters(consumer->filter().patterns(), wanted.filters())};
+  if (!encoded || !state.decode(*encoded)) return std::optional<Found>();
+  return std::optional(
+      Found{state.pending().empty() ? state.delivered().stream + 1 : state.pending().begin()->first,
+            consumer->created_ns() >= stream_.created_ns &&
+                are_same_filters(consumer->filter().patterns(), wanted.filters())});
 }
 
 // If the deletion does not reach the disk, the next start finds the consumer again.
 void InheritedConsumer::remove(Homes& homes, const SetupRef& origin) const {
   const std::string consumer = name();
-  homes.run(homes.of(origin->name()), [origin, consumer](Shard& shard) {
+  const auto ran = homes.run(homes.of(origin->name()), [&](Shard& shard) {
     if (Stream* const there = shard.find_same(*origin)) (void)there->consumers().remove(consumer);
   });
+  if (!ran) return;
   unmark();
   settings_.log(Settings::Say::info, "JetStream stream '" + settings_.account + " > " +
                                          stream_.name() +

@@ -37,8 +37,9 @@ class InheritedConsumer {
     // True if the consumer is not older than the copying stream, and has the source's filters.
     bool fits = false;
   };
-  // Looks at an origin in the same account, on its reactor. Nothing: there is no such consumer.
-  std::optional<Found> find(Homes& homes, const SetupRef& origin, const Origin& wanted) const;
+  // Looks at an origin in the same account, on its reactor. Nothing: there is no such consumer. Fails like Homes::run().
+  Result<std::optional<Found>> find(Homes& homes, const SetupRef& origin,
+                                    const Origin& wanted) const;
   void remove(Homes& homes, const SetupRef& origin) const;
 
  private:

@@ -92,9 +92,10 @@ void Mirror::taken(const CopyOutcome& outcome) {
 void Mirror::at_rest(uint64_t, uint64_t lag) {
   constexpr uint64_t kNear = 10;  // as on nats-server
   if (is_near_ || lag >= kNear) return;
-  is_near_ = world_.homes.run(world_.homes.of(stream_->name()), [stream = stream_](Shard& shard) {
-    if (Stream* const mirror = shard.find_same(*stream)) mirror->is_near_origin();
+  const auto ran = world_.homes.run(world_.homes.of(stream_->name()), [this](Shard& shard) {
+    if (Stream* const mirror = shard.find_same(*stream_)) mirror->is_near_origin();
   });
+  is_near_ = ran.ok();
 }
 
 }  // namespace pipit::js

@@ -1,6 +1,5 @@
 #include "jetstream/follow/remote_wire.h"
 
-#include <atomic>
 #include <charconv>
 #include <utility>
 
@@ -11,9 +10,6 @@
 
 namespace pipit::js {
 namespace {
-
-// Atomic, because on_reactor() returns early during shutdown, while its task may still run.
-using Heard = std::atomic<bool>;
 
 size_t size_of(const RemoteWire::Arrival& arrival) {
   const store::StoredMessage& message = arrival.message;
@@ -41,9 +37,10 @@ HostMessage unanswered_request(std::string_view subject, std::string_view header
 
 }  // namespace
 
-void RemoteWire::on_reactor(std::function<void(RemoteWire&, Host&)> task) {
-  homes_.run(home_, [self = shared_from_this(), task = std::move(task)](Shard& shard) {
-    if (shard.host() != nullptr) task(*self, *shard.host());
+// A closed shard reaches no origin, so callers treat it like a link that is down.
+void RemoteWire::on_reactor(const std::function<void(Host&)>& task) {
+  (void)homes_.run(home_, [&](Shard& shard) {
+    if (shard.host() != nullptr) task(*shard.host());
   });
 }
 
@@ -53,37 +50,37 @@ void RemoteWire::end(Host& host, Host::Subscription& subscription) {
 
 bool RemoteWire::ask(const std::string& subject, const std::string& reply,
                      const std::string& headers, const std::string& body) {
-  const auto heard = std::make_shared<Heard>(false);
-  on_reactor([=](RemoteWire& self, Host& host) {
-    end(host, self.answers_to_);
+  bool heard = false;
+  on_reactor([&](Host& host) {
+    end(host, answers_to_);
     {
-      const std::lock_guard lock(self.mutex_);
-      self.answer_.reset();
+      const std::lock_guard lock(mutex_);
+      answer_.reset();
     }
-    *heard = host.has_interest(subject);
-    if (!*heard) return;
-    self.answers_to_ = host.subscribe(reply, "", self.answers_);
+    heard = host.has_interest(subject);
+    if (!heard) return;
+    answers_to_ = host.subscribe(reply, "", answers_);
     host.publish(own_request(subject, reply, headers, body));
   });
-  return *heard;
+  return heard;
 }
 
 bool RemoteWire::is_heard(const std::string& subject) {
-  const auto heard = std::make_shared<Heard>(false);
-  on_reactor([=](RemoteWire&, Host& host) { *heard = host.has_interest(subject); });
-  return *heard;
+  bool heard = false;
+  on_reactor([&](Host& host) { heard = host.has_interest(subject); });
+  return heard;
 }
 
 LinkProbe RemoteWire::send_probe(const std::string& subject) {
   const auto token = std::make_shared<bool>();
-  on_reactor([=](RemoteWire&, Host& host) {
+  on_reactor([&](Host& host) {
     host.visit_links(subject, [token](WatchedLink& link) { link.after_round_trip([token] {}); });
   });
   return token;
 }
 
 void RemoteWire::watch_links(const std::string& subject, const std::shared_ptr<LinkWatch>& watch) {
-  on_reactor([=](RemoteWire&, Host& host) {
+  on_reactor([&](Host& host) {
     host.visit_links(subject, [watch](WatchedLink& link) { link.add_watch(watch); });
   });
 }
@@ -94,16 +91,16 @@ std::optional<RemoteWire::Answer> RemoteWire::take_answer() {
 }
 
 void RemoteWire::listen(const std::string& subject, bool acks) {
-  on_reactor([=](RemoteWire& self, Host& host) {
-    end(host, self.answers_to_);
-    end(host, self.deliveries_to_);
+  on_reactor([&](Host& host) {
+    end(host, answers_to_);
+    end(host, deliveries_to_);
     {
-      const std::lock_guard lock(self.mutex_);
-      self.arrived_.clear();
-      self.bytes_ = 0;
+      const std::lock_guard lock(mutex_);
+      arrived_.clear();
+      bytes_ = 0;
     }
-    self.acks_ = acks;
-    if (!subject.empty()) self.deliveries_to_ = host.subscribe(subject, "", self.deliveries_);
+    acks_ = acks;
+    if (!subject.empty()) deliveries_to_ = host.subscribe(subject, "", deliveries_);
   });
 }
 

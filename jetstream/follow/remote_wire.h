@@ -79,7 +79,7 @@ class RemoteWire final : public std::enable_shared_from_this<RemoteWire> {
   };
   static void end(Host& host, Host::Subscription& subscription);
   // Runs `task` on the reactor and waits for it, unless the reactor has closed.
-  void on_reactor(std::function<void(RemoteWire&, Host&)> task);
+  void on_reactor(const std::function<void(Host&)>& task);
 
   Homes& homes_;
   const size_t home_, max_bytes_;

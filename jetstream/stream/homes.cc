@@ -1,5 +1,6 @@
 #include "jetstream/stream/homes.h"
 
+#include <optional>
 #include <string>
 #include <utility>
 
@@ -54,17 +55,37 @@ void Homes::post_behind(size_t home, std::function<void()> fn, std::function<voi
   posting(from, std::move(fn))();
 }
 
-bool Homes::run(size_t home, std::function<void(Shard&)> fn) {
+Result<void> Homes::run_task(size_t home, const std::function<void(Shard&)>& task) {
+  Each& each = use(home);
   if (!running_) {
-    Each& each = use(home);
     each.open_once();
-    fn(*each.shard);
-    return true;
+    task(*each.shard);
+    return {};
   }
-  return wait(home, Behind::no, [fn = std::move(fn)](Shard& shard, const Done& done) {
-    fn(shard);
-    done();
+  struct Call {                             // guarded by the gate's mutex
+    std::optional<std::thread::id> runner;  // set when the task begins
+    bool is_over = false;
+  };
+  const auto call = std::make_shared<Call>();
+  const bool is_posted = each.home.post([gate = gate_, call, shard = each.shard, &task] {
+    std::unique_lock lock(gate->mutex);
+    if (!gate->stopped && shard->host() != nullptr) {
+      call->runner = std::this_thread::get_id();
+      lock.unlock();
+      task(*shard);
+      lock.lock();
+    }
+    call->is_over = true;
+    gate->changed.notify_all();
   });
+  std::unique_lock lock(gate_->mutex);
+  // A log callback that calls exit() destroys a global server from inside the task, which then never continues.
+  gate_->changed.wait(lock, [&] {
+    return !is_posted || call->is_over ||
+           (gate_->stopped && (!call->runner || call->runner == gate_->stopped_by));
+  });
+  if (call->is_over && call->runner) return {};
+  return Error{Errc::closed, 0, "JetStream", "the server is shutting down"};
 }
 
 void Homes::catch_up(std::string_view name) {
@@ -117,7 +138,7 @@ void Homes::catch_up() {
            [](Shard&, const Done& done) { done(); });
 }
 
-bool Homes::wait(size_t home, Behind behind, std::function<void(Shard&, Done)> fn) {
+void Homes::wait(size_t home, Behind behind, std::function<void(Shard&, Done)> fn) {
   Shard* const shard = use(home).shard;
   const auto done = std::make_shared<bool>(false);
   const Done tell = [gate = gate_, done] {
@@ -129,16 +150,16 @@ bool Homes::wait(size_t home, Behind behind, std::function<void(Shard&, Done)> f
   if (behind == Behind::yes)
     post_behind(home, std::move(task), tell);
   else if (!post(home, std::move(task)))
-    return false;
+    return;
   std::unique_lock lock(gate_->mutex);
   gate_->changed.wait(lock, [&] { return *done || gate_->stopped; });
-  return *done;
 }
 
 void Homes::stop() {
   open_no_more();
   const std::lock_guard lock(gate_->mutex);
   gate_->stopped = true;
+  gate_->stopped_by = std::this_thread::get_id();
   gate_->changed.notify_all();
 }
 

@@ -8,6 +8,8 @@
 #include <memory>
 #include <mutex>
 #include <string_view>
+#include <thread>
+#include <type_traits>
 #include <utility>
 #include <vector>
 
@@ -51,9 +53,19 @@ class Homes {
   // closed, `otherwise` runs in place of `fn`, on any thread.
   void post_behind(size_t home, std::function<void()> fn, std::function<void()> otherwise,
                    size_t from = 0) const;
-  // Runs `fn` there and waits for it. False: it did not run, or the server stops and nobody knows.
-  // What it refers to must live on if this returns early. [not a reactor's thread, once those run]
-  bool run(size_t home, std::function<void(Shard&)> fn);
+  // Runs `task(shard)` on that reactor, waits for it, and returns its result. The task never outlives the call, so it may refer
+  // to the caller's variables. Errc::closed: it has not run and never will, because the server stops or the account has lost
+  // JetStream. That says nothing about streams or consumers. [not a reactor's thread, once those run]
+  template <class Task, class Value = std::invoke_result_t<const Task&, Shard&>>
+  Result<Value> run(size_t home, const Task& task) {
+    if constexpr (std::is_void_v<Value>) {
+      return run_task(home, std::cref(task));
+    } else {
+      Value value{};
+      PIPIT_TRY(run_task(home, [&](Shard& shard) { value = task(shard); }));
+      return value;
+    }
+  }
   // Whatever was published before the request at hand is taken by the stream of this name. Costs nothing on
   // the first reactor, which has taken that before the request.
   void catch_up(std::string_view name);
@@ -65,14 +77,15 @@ class Homes {
   void await_backfill(std::string_view name);
   // From now on run() waits for its reactor; before, it calls at once.
   void running() { running_ = true; }
-  // Nobody waits any more.
+  // Ends all waits, except for tasks of run() that have begun.
   void stop();
 
  private:
   using Done = std::function<void()>;
   enum class Behind : bool { no, yes };  // as post(), or as post_behind()
-  // Like run(), but returns once `fn`, or a task that it has posted, calls the `Done` that it gets.
-  bool wait(size_t home, Behind behind, std::function<void(Shard&, Done)> fn);
+  Result<void> run_task(size_t home, const std::function<void(Shard&)>& task);
+  // Posts `fn`. Returns once it, or a task that it has posted, calls the `Done` that it gets, or at stop().
+  void wait(size_t home, Behind behind, std::function<void(Shard&, Done)> fn);
 
   struct Each {
     Shard* shard;
@@ -87,6 +100,7 @@ class Homes {
     std::mutex mutex;
     std::condition_variable changed;
     bool stopped = false;
+    std::thread::id stopped_by;
     std::atomic<bool> opens{true};
   };
 

@@ -8,7 +8,7 @@ namespace {
 
 // Logs a warning if the open stream `name` can never store dead letters in `receiver`.
 void check_pair(Homes& homes, const SetupRef& receiver, const std::string& name) {
-  homes.run(homes.of(name), [receiver, name](Shard& shard) {
+  (void)homes.run(homes.of(name), [&](Shard& shard) {
     const Stream* const origin = shard.find(name);
     const std::string_view why = origin ? why_no_letters(*receiver, origin->setup()) : "";
     if (!why.empty())
@@ -19,9 +19,10 @@ void check_pair(Homes& homes, const SetupRef& receiver, const std::string& name)
   });
 }
 
+// The streams of a closed shard look for their receivers when they open again.
 void notify_origins(Homes& homes, const Receivers::Origins& origins, bool is_deleted) {
   for (const std::string& name : origins)
-    homes.run(homes.of(name), [name, is_deleted](Shard& shard) {
+    (void)homes.run(homes.of(name), [&](Shard& shard) {
       if (Stream* const origin = shard.find(name)) origin->consumers().find_receivers(is_deleted);
     });
 }

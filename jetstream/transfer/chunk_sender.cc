@@ -50,11 +50,13 @@ Result<void> ChunkSender::write(std::string_view bytes) {
 Result<void> ChunkSender::wait_for_listener() {
   constexpr int kRests = 1000;  // 2 s
   // The client's wildcard inbox subscription may also match the chunks' subject.
-  for (int rests = 0; !is_heard(Listener::literal); ++rests) {
-    if (rests == kRests) return is_heard() ? Result<void>() : nobody_listens();
+  for (int rests = 0; rests < kRests; ++rests) {
+    const auto heard = is_heard(Listener::literal);
+    if (!heard) return heard.error();
+    if (heard.value()) return {};
     if (!transfers_.rest()) return server_stops();
   }
-  return {};
+  return check_listener();
 }
 
 Result<void> ChunkSender::wait_for_room() {
@@ -65,22 +67,25 @@ Result<void> ChunkSender::wait_for_room() {
     if (looks == kLooks) return Error{Errc::timeout, 0, "snapshot", std::string(kNoAnswer)};
     lock.unlock();
     if (!transfers_.rest()) return server_stops();
-    if (!is_heard()) return nobody_listens();
+    PIPIT_TRY(check_listener());
     lock.lock();
   }
   --room_;
   return {};
 }
 
-bool ChunkSender::is_heard(Listener wanted) {
-  const auto heard = std::make_shared<bool>(false);
-  const bool ran =
-      transfers_.homes().run(Transfers::kHome, [heard, wanted, to = to_](Shard& shard) {
-        if (Host* const host = shard.host())
-          *heard = wanted == Listener::literal ? host->has_literal_interest(to, {})
-                                               : host->has_interest(to);
-      });
-  return ran && *heard;
+Result<bool> ChunkSender::is_heard(Listener wanted) {
+  return transfers_.homes().run(Transfers::kHome, [&](Shard& shard) {
+    Host* const host = shard.host();
+    return host != nullptr && (wanted == Listener::literal ? host->has_literal_interest(to_, {})
+                                                           : host->has_interest(to_));
+  });
+}
+
+Result<void> ChunkSender::check_listener() {
+  const auto heard = is_heard(Listener::any);
+  if (!heard) return heard.error();
+  return heard.value() ? Result<void>() : nobody_listens();
 }
 
 void ChunkSender::publish(std::string reply, std::string headers, std::string payload) {

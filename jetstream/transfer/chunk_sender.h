@@ -36,7 +36,8 @@ class ChunkSender final : public archive::ByteSink, public Receiver {
   Result<void> wait_for_room();
   void publish(std::string reply, std::string headers, std::string payload);
   enum class Listener : uint8_t { any, literal };
-  bool is_heard(Listener wanted = Listener::any);
+  Result<bool> is_heard(Listener wanted);
+  Result<void> check_listener();
 
   Transfers& transfers_;
   const std::string to_, answers_;

@@ -75,20 +75,19 @@ bool Transfers::run_on_worker(std::function<void()> fn) {
 
 Host::Subscription Transfers::subscribe(const std::string& subject,
                                         const std::shared_ptr<Receiver>& receiver) {
-  const auto made = std::make_shared<Host::Subscription>(0);
   {
     const std::lock_guard lock(mutex_);
     listening_.push_back(receiver);
   }
-  const bool ran = homes_.run(kHome, [made, subject, receiver](Shard& shard) {
-    if (shard.host() != nullptr) *made = shard.host()->subscribe(subject, "", *receiver);
+  const auto made = homes_.run(kHome, [&](Shard& shard) {
+    return shard.host() != nullptr ? shard.host()->subscribe(subject, "", *receiver) : 0;
   });
-  return ran ? *made : 0;
+  return made.value_or(0);
 }
 
 void Transfers::unsubscribe(Host::Subscription subscription,
                             const std::shared_ptr<Receiver>& receiver) {
-  const bool ran = homes_.run(kHome, [subscription](Shard& shard) {
+  const auto ran = homes_.run(kHome, [subscription](Shard& shard) {
     if (shard.host() != nullptr && subscription != 0) shard.host()->unsubscribe(subscription);
   });
   if (!ran) return;  // the reactor may still refer to the receiver

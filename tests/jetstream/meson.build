@@ -38,7 +38,7 @@ failure_sweep = executable('failure_sweep', meson.project_source_root() / 'tests
   include_directories: build_root, dependencies: [jetstream, sim_disk], override_options: light)
 test('failure_sweep', failure_sweep, args: [sanitized ? '31' : '7'], suite: ['fast', 'sim'], timeout: 300)
 test('failure_sweep, every call in every way', failure_sweep, suite: ['sim', 'torture'], timeout: 900)
-jetstream_test_files = files('direct_read_test.cc', 'remote_wire_test.cc', 'schedules_test.cc')
+jetstream_test_files = files('direct_read_test.cc', 'homes_test.cc', 'remote_wire_test.cc', 'schedules_test.cc')
 if not only_threads
   jetstream_test_files += files(
     'ack_queue_test.cc',

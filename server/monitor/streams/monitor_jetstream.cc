@@ -174,7 +174,11 @@ ConsumerDetailsRef find_details(const js::JetStream& jetstream,
   for (const std::string& name : accounts) {
     const js::Manager* const account = jetstream.find(name);
     if (account == nullptr) continue;
-    if (of_consumers) details->of_accounts[name] = account->look_at_consumers();
+    if (of_consumers) {
+      auto survey = account->look_at_consumers();
+      if (!survey) continue;
+      details->of_accounts[name] = std::move(survey).value();
+    }
     ConsumerDetails::Subjects& subjects = details->subjects[name];
     for (const js::SetupRef& stream : account->catalogue().all())
       if (const auto count = stream->store->subject_count(stream->id))

@@ -417,7 +417,9 @@ StoreSample StreamWatch::look(const js::JetStream& jetstream, const StreamsWante
   for (js::Manager* const manager : jetstream.all()) {
     const std::string& account = manager->settings().account;
     if (!wanted.account.empty() && wanted.account != account) continue;
-    std::vector<js::StreamStats> of_account = manager->stats(wanted.stream);
+    auto stats = manager->stats(wanted.stream);
+    if (!stats) continue;  // the account is losing JetStream
+    std::vector<js::StreamStats>& of_account = stats.value();
     for (js::StreamStats& seen : of_account) {
       if (!text.empty() && !has_text(*seen.stream, account, text)) continue;
       const auto state = seen.stream->store->state(seen.stream->id);
