@@ -17,6 +17,7 @@ class Manager::Inlet final : public Receiver {
   bool receive(const HostMessage& message) override {
     const std::string_view endpoint = message.subject.substr(api::kPrefix.size());
     if (!Api::answers(endpoint) || !is_there(endpoint)) return false;
+    if (message.is_late) return true;
     ApiRequest request;
     request.subject = message.subject;
     request.reply = message.reply;
@@ -172,6 +173,16 @@ void Manager::finish_requests() {
   });
   worker_->finish();
   homes_.open_no_more();
+}
+
+void Manager::end_copying() {
+  followers_->begin_stop();
+  transfers_->cancel();
+}
+
+// The worker comes first, because it starts transfers.
+bool Manager::has_requests() {
+  return worker_->is_busy() || transfers_->is_busy() || reader_.has_gets();
 }
 
 void Manager::stop_waiting() {

@@ -52,9 +52,13 @@ class Manager final : public StorageUser {
   // After that it opens no more hosts.
   // [not a reactor's thread]
   void finish_requests();
+  // [any thread] For a stop: ends mirrors, sources, backups and restores, without waiting for them.
+  void end_copying();
+  // [any thread] True until the responses of all API requests, direct gets and transfers are posted to their reactors.
+  bool has_requests();
   // [any thread] Whoever waits for a reactor or a commit gives up, and requests that wait are dropped.
   void stop_waiting();
-  // [any thread] Stops the worker. Queued and parked requests get no reply, because their connections close next.
+  // [any thread] Stops the worker. Queued and parked requests get no reply.
   void begin_stop();
   // After begin_stop(), when no reactor has them any more: streams count for nobody, and what was in
   // memory is gone.

@@ -103,6 +103,34 @@ int64_t ReactorLoop::ms_to_deadline(int64_t now_ns) const {
   return (left + kNsPerMs - 1) / kNsPerMs;
 }
 
+void ReactorLoop::set_paused(bool is_paused) {
+  for (uint32_t slot = 0; slot < reactor_.slot_count(); ++slot) {
+    Endpoint* const each = reactor_.at(slot);
+    if (each == nullptr) continue;
+    if (!is_paused)
+      each->pauses().resume(Pause::stop);
+    else if ((each->is_client() || each->is_link()) && !each->closing())
+      each->pauses().pause(Pause::stop);
+  }
+}
+
+void ReactorLoop::await(std::function<bool()> condition, int64_t deadline_ns, Reactor::Done then) {
+  wait_ = {std::move(condition), deadline_ns, std::move(then)};
+  check_wait();
+}
+
+void ReactorLoop::check_wait() {
+  if (reactor_.after(0) < wait_.deadline_ns && !wait_.condition())
+    return reactor_.timers().arm(wait_timer_, reactor_.after(kNsPerMs));
+  std::exchange(wait_.then, nullptr)();
+}
+
+void ReactorLoop::close_links() {
+  for (uint32_t slot = 0; slot < reactor_.slot_count(); ++slot)
+    if (Endpoint* const each = reactor_.at(slot); each != nullptr && each->is_link())
+      each->close(proto::CloseReason::server_shutdown);
+}
+
 void ReactorLoop::close_clients() {
   refuses_ = true;
   reactor_.close_clients();
@@ -118,6 +146,7 @@ void ReactorLoop::stop(std::function<void()> ended) {
 
 void ReactorLoop::abandon() {
   stopping_ = ended_ = true;
+  if (wait_timer_.armed()) reactor_.timers().cancel(wait_timer_);
   for (const auto& attachment : attachments_) attachment->abandon();
   thread_.leave();
   reactor_.mailbox().close();

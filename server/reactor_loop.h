@@ -67,6 +67,12 @@ class ReactorLoop {
   // too. A host that never waits is spared these system calls.
   void expect_waits();
 
+  // [its thread] Pauses or resumes the input of its clients and links.
+  void set_paused(bool is_paused);
+  // [its thread] Calls `then`, possibly inline, once `condition` is true or the reactor's clock has reached `deadline_ns`. Checks
+  // each millisecond. One wait at a time.
+  void await(std::function<bool()> condition, int64_t deadline_ns, Reactor::Done then);
+  void close_links();  // [its thread]
   // [its thread] Closes its clients and takes no new ones. stop() follows.
   void close_clients();
   // [any thread] Closes every connection. `ended` is called on its thread when the last one is
@@ -109,6 +115,7 @@ class ReactorLoop {
   // Makes backend_fd() readable if the host waits for it and there is work.
   void show_work();
   void adopt_here(Arrival&& arrival);
+  void check_wait();
 
   Broker& broker_;
   net::Loop loop_;
@@ -120,6 +127,12 @@ class ReactorLoop {
   std::atomic<bool> host_waits_{false};
   std::function<void()> on_ended_;
   // Its thread's:
+  struct Wait {
+    std::function<bool()> condition;
+    int64_t deadline_ns = 0;
+    Reactor::Done then;
+  } wait_;
+  MemberTimer<ReactorLoop> wait_timer_{*this, &ReactorLoop::check_wait};
   bool refuses_ = false;  // new connections
   bool stopping_ = false, ended_ = false;
   int64_t looked_ns_ = 0;  // at the sockets, in poll()

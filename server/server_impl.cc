@@ -418,9 +418,7 @@ void Server::Impl::begin_stop(std::function<void()> done) {
   if (done) done();
 }
 
-// Runs on reactor 0. Closes the listeners first, so that no new client arrives. Then runs the
-// application's queued calls, and removes the chunks of unfinished puts. Both need JetStream or the
-// hub links.
+// Runs on reactor 0. Closes the listeners first, so that no new client arrives.
 void Server::Impl::stop_serving() {
   close_listeners();
   stop_parts(StopStep::ports);
@@ -429,17 +427,94 @@ void Server::Impl::stop_serving() {
     const std::lock_guard lock(mutex_);
     all_run = all_run_;
   }
-  if (!all_run) return stop_services(false);
-  const auto finish_calls = [](Reactor& reactor, const Reactor::Done& purged) {
-    InprocClients& clients = InprocClients::of(reactor);
-    clients.last_calls().run_all([&clients, purged] { clients.last_purges().send_all(purged); });
-  };
-  loops_[0]->reactor().visit_all(finish_calls, [this] { stop_services(true); });
+  if (all_run) return continue_stop(StopStage::calls);
+  stop_services();
+  stop_reactors();
 }
 
-// Runs on reactor 0. Stops the slow checks first, because they post their results to reactors, and
-// then closes the clients.
-void Server::Impl::stop_services(bool all_run) {
+// The order of a stop. Runs on reactor 0; each stage continues with the next one when all reactors have finished it.
+void Server::Impl::continue_stop(StopStage stage) {
+  constexpr int64_t kDrainNs =
+      2 * kNsPerSecond;  // for `requests`, `commits` and `callbacks` together
+  using Done = Reactor::Done;
+  Reactor& first = loops_[0]->reactor();
+  if (loops_[0]->ended()) return;  // the destructor has abandoned it
+  const Done next = [this, stage] {
+    continue_stop(static_cast<StopStage>(static_cast<int>(stage) + 1));
+  };
+  const auto on_each = [&](LoopStep step) {
+    // Without streams no request is unfinished, and the last stage closes all connections.
+    if (broker_.jetstream == nullptr && stage != StopStage::calls) return next();
+    const auto visit = [this, step](Reactor& reactor, const Done& done) {
+      if (ReactorLoop& loop = *loops_[reactor.index()]; !loop.ended()) step(*this, loop, done);
+    };
+    first.visit_all(visit, next);
+  };
+  switch (stage) {
+    case StopStage::calls:  // the application's queued calls, and the purges of its unfinished puts
+      return on_each([](Impl&, ReactorLoop& loop, const Done& done) {
+        InprocClients& clients = InprocClients::of(loop.reactor());
+        clients.last_calls().run_all([&clients, done] { clients.last_purges().send_all(done); });
+      });
+    case StopStage::pause:  // or one stream could acknowledge a message that another one refuses
+      drain_deadline_ns_ = first.after(kDrainNs);
+      return on_each([](Impl&, ReactorLoop& loop, const Done& done) {
+        loop.set_paused(true);
+        done();
+      });
+    case StopStage::refuse:
+      return on_each([](Impl& server, ReactorLoop& loop, const Done& done) {
+        server.drain_parts(DrainStep::refuse, loop, done);
+      });
+    case StopStage::requests:
+      return on_each([](Impl& server, ReactorLoop& loop, const Done& done) {
+        loop.set_paused(false);
+        server.drain_parts(DrainStep::requests, loop, done);
+      });
+    case StopStage::commits:
+      return on_each([](Impl& server, ReactorLoop& loop, const Done& done) {
+        server.drain_parts(DrainStep::commits, loop, done);
+      });
+    case StopStage::callbacks:  // in-process clients read their replies
+      return on_each([](Impl& server, ReactorLoop& loop, const Done& done) {
+        const int64_t left_ns = server.drain_deadline_ns_ - loop.reactor().after(0);
+        InprocClients::of(loop.reactor()).last_calls().await_replies(left_ns, done);
+      });
+    case StopStage::services:
+      stop_services();
+      return on_each([](Impl& server, ReactorLoop& loop, const Done& done) {
+        server.drain_parts(DrainStep::save, loop, done);
+      });
+    case StopStage::clients:
+      return on_each([](Impl&, ReactorLoop& loop, const Done& done) {
+        loop.close_clients();
+        done();
+      });
+    case StopStage::parts:
+      return await_parts([](ServerPart& part, const Done& done) { part.close_clients(done); },
+                         next);
+    case StopStage::links:  // those of leaf nodes, which have now got the clients' wills
+      return on_each([](Impl&, ReactorLoop& loop, const Done& done) {
+        loop.close_links();
+        done();
+      });
+    case StopStage::storage:
+      return stop_reactors();
+  }
+}
+
+void Server::Impl::drain_parts(DrainStep step, ReactorLoop& loop, const Reactor::Done& done) {
+  for (const auto& part : parts_) part->drain(step, loop.reactor());
+  const auto is_drained = [this, step, &loop] {
+    return std::ranges::all_of(
+        parts_, [&](const auto& part) { return part->is_drained(step, loop.reactor()); });
+  };
+  loop.await(is_drained, drain_deadline_ns_, done);
+}
+
+// Runs on reactor 0. Publishes the last events, closes the links to hubs, and stops the slow checks, which post their
+// results to reactors.
+void Server::Impl::stop_services() {
   broker_.background.stop();
   stop_parts(StopStep::services);
   // The last messages have to reach the links to hubs, on whatever reactor, before these close.
@@ -448,9 +523,6 @@ void Server::Impl::stop_services(bool all_run) {
   logins_.stop();
   bans_.stop();
   listeners_.stop_handshakes();
-  if (!all_run) return stop_reactors();
-  await_parts([](ServerPart& part, const auto& then) { part.close_clients(then); },
-              [this] { stop_reactors(); });
 }
 
 // Runs on reactor 0. Each reactor ends when its last connection is flushed and closed.

@@ -4,14 +4,9 @@
 // Start: create() checks the options, binds the ports and opens the parts, so their errors come before any reactor
 // runs. start() gives the listeners to reactor 0 and starts the threads.
 //
-// A stop begins with a task on reactor 0, whatever thread asks for it:
-//   1. All ports close. The queued calls of clients in the process run. The parts publish their last messages, then their links
-//      close.
-//   2. The threads of logins, bans and TLS handshakes end. The parts answer the clients that wait for them.
-//   3. Clients are closed on all reactors, after a short time to flush what is pending.
-//   4. Each reactor ends and closes its mailbox; then its loop ends, or leaves the host's loop.
-//   5. After the last reactor, the parts close their files.
-//   6. Every `done` is called, and the thread that waits in stop() joins the others.
+// A stop begins with a task on reactor 0, whatever thread asks for it; continue_stop() shows its order. At its end, each reactor
+// closes its mailbox, and its loop ends or leaves the host's loop. After the last reactor, the parts close their files, every
+// `done` is called, and the thread that waits in stop() joins the others.
 //
 // Any thread may call it, except where a function says otherwise.
 #pragma once
@@ -76,6 +71,21 @@ class Server::Impl final : private BrokerOwner {
 
  private:
   enum class State : uint8_t { bound, running, stopping, stopped };
+  // In the order of continue_stop().
+  enum class StopStage : uint8_t {
+    calls,
+    pause,
+    refuse,
+    requests,
+    commits,
+    callbacks,
+    services,
+    clients,
+    parts,
+    links,
+    storage
+  };
+  using LoopStep = void (*)(Impl& server, ReactorLoop& loop, const Reactor::Done& done);
 
   // BrokerOwner
   void on_accounts_changed() override;
@@ -100,7 +110,10 @@ class Server::Impl final : private BrokerOwner {
                                             std::shared_ptr<const LoginGrant> grant);
   void close_listeners();
   void stop_serving();
-  void stop_services(bool all_run);
+  void continue_stop(StopStage stage);
+  // [that loop's thread]
+  void drain_parts(DrainStep step, ReactorLoop& loop, const Reactor::Done& done);
+  void stop_services();
   void stop_reactors();
   void reactor_gone();
   void last_gone();
@@ -122,6 +135,7 @@ class Server::Impl final : private BrokerOwner {
   std::unique_ptr<Drive> drive_;
   std::atomic<size_t> next_{0};  // rotates among equally loaded reactors
   std::atomic<size_t> reactors_left_{0};
+  int64_t drain_deadline_ns_ = 0;  // set before the first DrainStep
   bool storage_stops_ = false;  // reactor 0's
   std::mutex reload_mutex_;     // serializes reloads
   std::mutex mutex_;            // guards the members below

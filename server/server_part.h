@@ -76,9 +76,18 @@ enum class StopStep : uint8_t {
   ports,
   services,  // last messages can be published
   links,     // these messages have been passed to the links
-  storage,   // after close_clients(); the reactors end next
+  storage,   // all connections are closing; the reactors end next
   ended,     // on the thread of the last reactor, which has ended
   destroy,   // on the thread that destroys the server: free what refers to the reactors
+};
+
+// How a stopping server with JetStream finishes its work; see Server::Impl::continue_stop(). All reactors finish a step before
+// the next one begins.
+enum class DrainStep : uint8_t {
+  refuse,    // after StopStep::ports: take no new requests
+  requests,  // execute the accepted requests
+  commits,   // send the replies that wait for the disk
+  save,      // after StopStep::links: write the last state; the clients close next
 };
 
 // Each default does nothing. A part is destroyed after the reactors and all their endpoints.
@@ -89,9 +98,13 @@ class ServerPart {
 
   virtual Result<void> start(StartStep) { return {}; }
   virtual void stop(StopStep) {}
-  // [reactor 0] Between StopStep::links and ::storage, if all reactors run. Call `done` on reactor 0.
+  // [each reactor] Begins the step. The server then polls is_drained() until it is true, or the time for the stop is used up.
+  virtual void drain(DrainStep, Reactor&) {}
+  virtual bool is_drained(DrainStep, Reactor&) { return true; }
+  // [reactor 0] Between StopStep::links and ::storage, if all reactors run. With JetStream, the clients have just been closed,
+  // so the part can store what they have left. Call `done` on reactor 0.
   virtual void close_clients(const Done& done) { done(); }
-  // [the thread that destroys the server] Replaces close_clients() if no thread runs the server's
+  // [the thread that destroys the server] Replaces drain() if no thread runs the server's
   // only reactor: passes the messages that the reactor has accepted to the store.
   virtual void write_last() {}
 

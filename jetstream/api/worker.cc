@@ -140,7 +140,12 @@ void Worker::run_request(std::unique_lock<std::mutex>& lock, size_t at) {
 
 void Worker::finish() {
   std::unique_lock lock(mutex_);
-  idle_.wait(lock, [this] { return stop_ || !started_ || is_idle(); });
+  idle_.wait(lock, [this] { return has_finished(); });
+}
+
+bool Worker::is_busy() {
+  const std::lock_guard lock(mutex_);
+  return !has_finished();
 }
 
 void Worker::let_others() {

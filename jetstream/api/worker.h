@@ -68,6 +68,8 @@ class Worker {
   // [any thread except the worker's] Returns when all requests have been executed, or at once if the worker was not
   // started. The caller makes sure that no more requests arrive.
   void finish();
+  // [any thread] True if finish() would wait.
+  bool is_busy();
   // [any thread] The request at hand is the last one, others are dropped.
   void begin_stop();
   // The same, and waits until that one is finished. Idempotent. [not the worker]
@@ -83,6 +85,7 @@ class Worker {
   bool is_idle() const {
     return !claimed_ && executing_ == 0 && parked_ == 0 && queue_.empty() && tasks_.empty();
   }
+  bool has_finished() const { return stop_ || !started_ || is_idle(); }
   void run_parked(std::unique_lock<std::mutex>& lock);
   // With the lock, which it gives back meanwhile. Requires: there is something to do.
   void run_one(std::unique_lock<std::mutex>& lock);

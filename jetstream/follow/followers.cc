@@ -189,11 +189,13 @@ bool Followers::step_all(const std::vector<Shared>& followers) {
   return more;
 }
 
+void Followers::begin_stop() {
+  const std::lock_guard lock(mutex_);
+  stop_ = true;
+}
+
 void Followers::stop() {
-  {
-    const std::lock_guard lock(mutex_);
-    stop_ = true;
-  }
+  begin_stop();
   job_.end();
 }
 

@@ -49,6 +49,7 @@ class Followers {
   // [one thread at a time] A batch of each at most. True: there may be more.
   bool turn();
   void start(WorkerPool& pool);  // and all that were set before; `pool` outlives this
+  void begin_stop();             // [any thread] the running turn is the last one
   void stop();                   // idempotent [not in a turn]
 
  private:

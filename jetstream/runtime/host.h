@@ -43,6 +43,9 @@ struct HostMessage {
   bool is_pulled = false, literal_inbox = false;  // as in proto::Message
   // Set when a message is delivered whose result another subscriber awaits: see publish_results.h.
   PublishReport* report = nullptr;
+  // Set when a client's or link's message with a reply subject is delivered while the server stops. If it is a new request, the
+  // receiver takes it and does nothing, so that its sender can safely repeat it.
+  bool is_late = false;
 
   size_t size() const { return subject.size() + reply.size() + headers.size() + payload.size(); }
 };

@@ -263,9 +263,8 @@ void Consumers::retry_later() {
   shard_.tend_at(stream_, retry_at_);
 }
 
-void Consumers::server_stops() {
+void Consumers::end_pulls() {
   for (const auto& [name, consumer] : all_) consumer->server_stops();
-  prepare_next_start();
 }
 
 void Consumers::clock_was_set() {
@@ -504,6 +503,7 @@ bool Consumers::receive(const HostMessage& message) {
   if (message.subject.starts_with(ConsumerSubscriptions::kPullPrefix)) {
     Consumer* const one = find(token_before_end(message.subject, 0));
     if (one == nullptr) return false;
+    if (message.is_late) return true;
     const std::string_view refusal = refusal_of_pull(*one, message);
     const auto pull = [this](const HostMessage& kept) {
       if (Consumer* const still = find(token_before_end(kept.subject, 0)))

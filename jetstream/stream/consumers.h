@@ -51,8 +51,10 @@ class Consumers final : public Receiver, public Consumer::World {
   // Ends all consumers, because the stream closes.
   void close();
 
-  // Answers the waiting pull requests. If the consumers have many notes, stores their whole states to speed up the next start.
-  void server_stops();
+  // Tells the waiting pull requests that the server stops.
+  void end_pulls();
+  // If the consumers have many notes, stores their whole states to speed up the next start.
+  void prepare_next_start();
 
   // For the API worker. These changes return the ticket to wait for. A push consumer waits for
   // begin(). With `is_held`, any consumer does, even if it receives pull requests.
@@ -190,7 +192,6 @@ class Consumers final : public Receiver, public Consumer::World {
   void take_recovered(Recovered& recovered);
   void recover_again();
   void summarize_notes(store::StreamId id);
-  void prepare_next_start();
   void retry_later();
   void insert(Shared consumer);
   Result<store::Ticket> save(Consumer& consumer, Consumer::Save what);

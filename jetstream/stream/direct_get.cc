@@ -83,7 +83,7 @@ void DirectGet::listen() {
 
 bool DirectGet::receive(const HostMessage& message) {
   if (shard_.host() == nullptr || !setup_) return false;
-  if (message.reply.empty()) return true;
+  if (message.reply.empty() || message.is_late) return true;
   if (stream_.defers())
     stream_.defer(message, [this](const HostMessage& kept) { get(kept); });
   else

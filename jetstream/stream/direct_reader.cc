@@ -38,6 +38,11 @@ void DirectReader::leave(size_t weight) {
   weight_ -= weight;
 }
 
+bool DirectReader::has_gets() {
+  const std::lock_guard lock(mutex_);
+  return gets_ > 0;
+}
+
 void DirectReader::read(size_t home, Reading reading) {
   {
     const std::lock_guard lock(mutex_);

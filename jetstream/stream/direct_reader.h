@@ -30,6 +30,8 @@ class DirectReader {
   // many do.
   bool admit(size_t weight);
   void leave(size_t weight);
+  // [any thread] True until the answers of all admitted gets are posted to their reactors.
+  bool has_gets();
   // [home reactor] For others whose reading may have to wait: runs `reading` there, and what
   // it returns on the reactor of this index, unless it has closed. Who asks has few at once.
   // A long reading returns null after each piece, and is called again later. Each turn continues one of these.

@@ -2,6 +2,7 @@
 
 #include <algorithm>
 
+#include "jetstream/config/job_keys.h"
 #include "jetstream/stream/direct_reader.h"
 #include "jetstream/stream/stream.h"
 
@@ -200,13 +201,33 @@ void Shard::bury() {
   std::erase_if(closing_, [](const auto& stream) { return stream->pending() == 0; });
 }
 
+void Shard::begin_last_replies() {
+  // No ticket is older, so the callback waits only for the replies that are queued before it.
+  constexpr store::Ticket kOldest = 1;
+  if (host_ == nullptr) return;
+  for (const auto& [name, stream] : streams_) {
+    // Outboxes and MQTT sessions still run, and would take the status for the loss of their consumer.
+    if (!is_servers_own(stream->setup().config)) stream->consumers().end_pulls();
+    if (stream->pending() == 0) continue;
+    ++replying_streams_;
+    when_settled(stream->setup().ack_when, kOldest, [this](auto...) { --replying_streams_; });
+  }
+}
+
+bool Shard::has_replied() const {
+  return host_ == nullptr || (replying_streams_ == 0 && !host_->has_unsent());
+}
+
 void Shard::server_stops() {
   // Records a recent clock step now. The next start would take it for downtime.
   (void)clock_.wall_ns();
   follow_clock();
   for (const auto& [name, stream] : streams_) stream->server_stops();
   write_out();
-  for (const auto& [name, stream] : streams_) stream->consumers().server_stops();
+  for (const auto& [name, stream] : streams_) {
+    stream->consumers().end_pulls();
+    stream->consumers().prepare_next_start();
+  }
 }
 
 void Shard::closed() {

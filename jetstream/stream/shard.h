@@ -123,6 +123,11 @@ class Shard final : public Guest {
   void use(JobStreams& streams) { job_streams_ = &streams; }
   JobStreams* job_streams() const { return job_streams_; }
 
+  // For a stop: ends the waiting pulls of clients. has_replied() is true once the replies that now wait for a commit have left
+  // the host.
+  void begin_last_replies();
+  bool has_replied() const;
+
   // Guest
   void turn() override;
   void alarm() override;
@@ -164,6 +169,7 @@ class Shard final : public Guest {
   uint64_t clock_steps_ = clock_.system_steps();  // that streams know of
   store::Store* to_write_ = nullptr;              // there is one that writes
   std::atomic<int> deferring_{0};
+  size_t replying_streams_ = 0;  // see begin_last_replies()
   bool changed_ = false;
   std::function<void()> tell_changes_;
   std::function<void(const std::string&)> rouse_;

@@ -120,6 +120,8 @@ void Stream::close() {
 
 bool Stream::receive(const HostMessage& message) {
   if (shard_.host() == nullptr) return false;
+  if (message.is_late && !setup_->config.no_ack) [[unlikely]]
+    return true;
   // Another account chooses the stored subject of its deliveries, but may write only where the import leads.
   if (!message.to.empty()) [[unlikely]] {
     HostMessage imported = message;

@@ -52,6 +52,7 @@ std::string traced_text(const ApiError& error, const PublishHeaders& asks) {
 
 bool Stream::receive_traced(const HostMessage& message, bool only, const Tell& tell) {
   if (shard_.host() == nullptr) return false;
+  if (message.is_late && !setup_->config.no_ack) return true;
   const auto take_it = [this, only, tell](const HostMessage& traced) {
     Outcome outcome = foresee(traced, only);
     if (!only) {

@@ -14,6 +14,8 @@ constexpr size_t kWaitingMost = 72u << 20;
 constexpr std::chrono::milliseconds kLookForEnd(250);
 constexpr int kLooksForChunk = 20;  // 5 s
 
+Error restore_is_cancelled() { return {Errc::closed, 0, "restore", "the server is shutting down"}; }
+
 }  // namespace
 
 bool ChunkReceiver::receive(const HostMessage& message) {
@@ -52,7 +54,7 @@ Result<bool> ChunkReceiver::next() {
     const auto has_news = [this] { return !waiting_.empty() || without_reply_; };
     if (arrived_.wait_for(lock, kLookForEnd, has_news)) continue;
     lock.unlock();
-    if (!transfers_.rest()) return Error{Errc::closed, 0, "restore", "the server is shutting down"};
+    if (!transfers_.rest()) return restore_is_cancelled();
     lock.lock();
   }
   current_ = std::move(waiting_.front());
@@ -67,6 +69,7 @@ Result<bool> ChunkReceiver::next() {
 
 Result<size_t> ChunkReceiver::read(char* out, size_t size) {
   if (!has_current_ || at_ == current_.bytes.size()) {
+    if (transfers_.is_cancelled()) return restore_is_cancelled();
     const auto more = next();
     if (!more) return more.error();
     if (!more.value()) return size_t{0};

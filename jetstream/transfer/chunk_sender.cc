@@ -38,6 +38,7 @@ Result<void> ChunkSender::write(std::string_view bytes) {
     chunk_ += part;
     bytes.remove_prefix(part.size());
     if (chunk_.size() < chunk_size_) break;
+    if (transfers_.is_cancelled()) return server_stops();
     PIPIT_TRY(wait_for_room());
     ++sent_;
     const std::string reply =

@@ -43,6 +43,11 @@ bool Transfers::start(std::function<void()> work) {
   return true;
 }
 
+bool Transfers::is_busy() {
+  const std::lock_guard lock(mutex_);
+  return !std::ranges::all_of(running_, &Running::done);
+}
+
 void Transfers::stop() {
   std::list<Running> ending;
   {
@@ -56,7 +61,8 @@ void Transfers::stop() {
 
 bool Transfers::rest() {
   std::unique_lock lock(mutex_);
-  return !changed_.wait_for(lock, std::chrono::milliseconds(2), [this] { return stopped_; });
+  return !changed_.wait_for(lock, std::chrono::milliseconds(2),
+                            [this] { return stopped_ || is_cancelled_; });
 }
 
 bool Transfers::run_on_worker(std::function<void()> fn) {

@@ -4,6 +4,7 @@
 // Through this class, a transfer subscribes on the first reactor, and changes streams on the API
 // worker.
 #pragma once
+#include <atomic>
 #include <condition_variable>
 #include <functional>
 #include <list>
@@ -34,6 +35,10 @@ class Transfers {
   // [worker] Runs `work` on a new thread. Returns false if it cannot start another transfer, or the
   // server is stopping.
   bool start(std::function<void()> work);
+  // [any thread] Makes all transfers fail soon, and tell their clients. Does not wait for them.
+  void cancel() { is_cancelled_ = true; }
+  bool is_cancelled() const { return is_cancelled_; }
+  bool is_busy();  // [any thread] a transfer is running
   // [any thread except a transfer's] Stops all transfers, and joins their threads. Idempotent.
   void stop();
 
@@ -65,6 +70,7 @@ class Transfers {
   std::mutex mutex_;
   std::condition_variable changed_;
   bool stopped_ = false;
+  std::atomic<bool> is_cancelled_{false};
   std::list<Running> running_;
   std::vector<std::shared_ptr<Receiver>> listening_;  // a reactor may still refer to these
 };

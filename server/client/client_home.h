@@ -53,6 +53,7 @@ class ClientHome {
   // In the callback of a synchronous subscription: like retain(), but UnfinishedReads sees the request until it is destroyed.
   Message retain_request(const MessageView& request);
   bool has_queued_callbacks() const { return !inbox_.empty(); }
+  bool has_queued_replies() const { return replies_ != nullptr && replies_->waiting > 0; }
   // Reports an error that no call or callback of the program gets: to `on_error`, to status(), and to the log of
   // an in-process server.
   virtual void report_failure(const Error& error) = 0;

@@ -16,6 +16,11 @@ void LastCalls::run_all(std::function<void()> done) {
   begin(Purpose::stop, kPatienceNs);
 }
 
+void LastCalls::await_replies(int64_t patience_ns, std::function<void()> done) {
+  done_ = std::move(done);
+  begin(Purpose::replies, patience_ns);
+}
+
 void LastCalls::run_at_once() {
   done_ = nullptr;
   begin(Purpose::stop, 0);
@@ -33,7 +38,10 @@ void LastCalls::begin(Purpose purpose, int64_t patience_ns) {
   for (uint32_t slot = 0; slot < reactor_.slot_count(); ++slot) {
     Endpoint* const each = reactor_.at(slot);
     if (each == nullptr || each->way() != kInProcess) continue;
-    InprocClient::Position until = static_cast<InprocClient*>(each)->position();
+    auto& client = static_cast<InprocClient&>(*each);
+    if (purpose == Purpose::replies && !client.has_queued_replies()) continue;
+    InprocClient::Position until = client.position();
+    if (purpose == Purpose::replies) until.calls = 0;
     if (purpose == Purpose::stop) until.messages = until.priority_messages = 0;
     awaited_.push_back({each->origin(), until});
   }

@@ -23,6 +23,8 @@ class LastCalls {
 
   // For a server stop. Calls `done`, possibly inline, once the calls' messages are posted to the other reactors. Call it once.
   void run_all(std::function<void()> done);
+  // Later in a stop: calls `done` once the replies that have arrived have completed their requests, or after `patience_ns`.
+  void await_replies(int64_t patience_ns, std::function<void()> done);
   // For an abandoned reactor: runs the calls without waiting, and runs no callback.
   void run_at_once();
   // For lame duck mode: also awaits the callbacks of the messages that have arrived, and then closes each client. Does nothing
@@ -30,7 +32,7 @@ class LastCalls {
   void close_all();
 
  private:
-  enum class Purpose : uint8_t { none, lame_duck, stop };
+  enum class Purpose : uint8_t { none, lame_duck, stop, replies };
   struct Awaited {
     Origin client;
     InprocClient::Position until;

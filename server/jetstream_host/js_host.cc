@@ -91,6 +91,13 @@ bool adapt_for(const js::Receiver& receiver, const router::SubRef& ref,
   return !by_mqtt || proto::header_value(passed.headers, "Nmqtt-Pub").value_or("0") == "0";
 }
 
+// Only a sender that awaits a reply notices a refusal, which a consumer need not. The server's own clients finish accepted
+// work, and MQTT refuses its clients' publishes itself.
+bool may_be_refused(const proto::Message& message, const js::HostMessage& passed) {
+  return !passed.reply.empty() && message.to.empty() && !passed.reply.starts_with(js::kAckPrefix) &&
+         (passed.from & (kLocalClient | kStoresOwnMessages)) == 0;
+}
+
 // `pattern` is that of the subscription, because a consumer delivers messages under other subjects than their own.
 bool is_kept_from_bans(const Account& account, std::string_view pattern,
                        const proto::Message& message, uint64_t origin_cid) {
@@ -176,7 +183,10 @@ JsHost::~JsHost() { reactor_.timers().cancel(wake_timer_); }
   if (!message.to.empty() &&
       is_renamed_by_import(reactor_.delivery().imports(account()), ref, message)) [[unlikely]]
     passed.to = message.to;
-  return adapt_for(*receiver, ref, message, passed) ? receiver : nullptr;
+  if (!adapt_for(*receiver, ref, message, passed)) return nullptr;
+  if (refuses_requests_) [[unlikely]]
+    passed.is_late = may_be_refused(message, passed);
+  return receiver;
 }
 
 // MQTT clients queue their messages themselves, and sessions queue nothing that a stream import brings.

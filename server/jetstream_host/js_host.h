@@ -42,6 +42,8 @@ class JsHost final : public InternalEndpoint, public js::Host, private Delivery:
   void report_to(std::shared_ptr<js::PublishResults> results) { results_ = std::move(results); }
   // The guest gets a turn. Only hosts that were woken get one, so an idle account costs the reactor nothing.
   void wake();
+  // The server stops: see js::HostMessage::is_late.
+  void refuse_requests() { refuses_requests_ = true; }
 
   // js::Host
   void publish(const js::HostMessage& message) override;
@@ -147,6 +149,7 @@ class JsHost final : public InternalEndpoint, public js::Host, private Delivery:
   // Messages that consumers deliver in this turn one after another to the same subject, for other reactors.
   MessageRun run_;
   std::string run_to_;
+  bool refuses_requests_ = false;
   bool in_turn_ = false;
   bool is_due_ = false;    // the reactor will call work()
   bool has_news_ = false;  // wake() was called since work() began

@@ -65,6 +65,13 @@ embed_tests = executable('embed_tests', embed_stream_files,
   cpp_args: coroutine_args, override_options: light)
 test('embedded servers', embed_tests, suite: ['fast', 'quick', 'threads'], timeout: 120)
 
+# A program of its own, because it replaces fdatasync().
+if get_option('jetstream') and host_machine.system() == 'linux'
+  test('shutdown', executable('shutdown_test', 'shutdown_test.cc', include_directories: build_root,
+      dependencies: [server, test_main, test_support, threads, libuv], override_options: light),
+    suite: ['fast', 'quick', 'threads'], timeout: 120)
+endif
+
 # The client's tests twice more, over a socket: see any_server.h.
 client_cases = ['--source-file=*/server/client_*,*/object_store_test.cc,*/await_test.cc', '--test-suite-exclude=cluster']
 # Under sanitizers only the cases of threads, cancellation and outages.

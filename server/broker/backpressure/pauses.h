@@ -28,6 +28,7 @@ enum class Pause : uint8_t {
   leaf_interest,  // the interest of its account is not announced yet
   mqtt_retained,  // the retained messages for its last SUBSCRIBE are searched
   departed,       // it has left, and waits for Reactor::close_departed()
+  stop,           // the streams of all reactors are about to refuse requests
 };
 
 class Pauses final : private net::Timer {

@@ -83,7 +83,8 @@ class PIPIT_API Server {
   // several times, on several threads, and in callbacks. A server that was started first runs the calls
   // that clients in the process have queued so far, so their messages reach the streams. These calls wait
   // for no hub or stalled subscriber, and up to 3 seconds for the disk. If a put of an object is unfinished,
-  // it waits up to 3 seconds for the removal of its chunks.
+  // it waits up to 3 seconds for the removal of its chunks. JetStream then ignores new requests, and has up
+  // to 2 seconds to answer those that it has accepted.
   //   Own threads: returns when all of them have ended. On a reactor (in a callback, also of another
   //     server) it returns at once; another stop() or the destructor waits for the end.
   //   libuv loop: returns at once, and the server stops while the loop runs. Use stop(done) to be

@@ -1,4 +1,5 @@
 // The optional part `jetstream`, which opens the store, follows reloads, and closes the store after the last reactor.
+#include <algorithm>
 #include <memory>
 #include <mutex>
 #include <optional>
@@ -6,6 +7,7 @@
 
 #include "jetstream/jetstream.h"
 #include "pipit_config.h"
+#include "server/jetstream_host/js_host.h"
 #include "server/jetstream_host/setup/configured_streams.h"
 #include "server/jetstream_host/setup/jetstream_accounts.h"
 #include "server/jetstream_host/setup/jetstream_setup.h"
@@ -32,16 +34,25 @@ class JetStreamPart final : public ServerPart {
     return {};
   }
 
-  // Clients close on all reactors before JetStream ends on one. Else it would refuse their last requests.
-  void close_clients(const Done& done) override {
-    if (jetstream_ == nullptr) return done();
-    const auto end_requests = [this](Reactor& each) {
-      for (js::Manager* const account : jetstream_->all())
-        if (js::Shard* const shard = account->find_shard(each.index())) shard->server_stops();
-    };
-    const auto close_all = [this](Reactor& each) { context_.loops[each.index()]->close_clients(); };
-    Reactor& first = *broker_.reactors[0];
-    first.visit_all(end_requests, [&first, close_all, done] { first.visit_all(close_all, done); });
+  void drain(DrainStep step, Reactor& reactor) override {
+    for (js::Manager* const account : jetstream_->all()) {
+      js::Shard* const shard = account->find_shard(reactor.index());
+      if (shard == nullptr) continue;
+      // Repeated in each step, because an accepted request may open another host.
+      if (auto* const host = static_cast<JsHost*>(shard->host())) host->refuse_requests();
+      if (step == DrainStep::requests) account->end_copying();
+      if (step == DrainStep::commits) shard->begin_last_replies();
+      if (step == DrainStep::save) shard->server_stops();
+    }
+  }
+
+  bool is_drained(DrainStep step, Reactor& reactor) override {
+    return std::ranges::all_of(jetstream_->all(), [&](js::Manager* account) {
+      const js::Shard* const shard = account->find_shard(reactor.index());
+      if (shard == nullptr) return true;
+      if (step == DrainStep::requests) return !shard->defers() && !account->has_requests();
+      return step != DrainStep::commits || shard->has_replied();
+    });
   }
 
   void write_last() override {

@@ -89,6 +89,7 @@ class MqttConnection final : public SocketEndpoint<MqttConnection>,
 
   // SocketEndpoint
   friend SocketEndpoint;
+  friend Service;
   size_t parse(std::string_view& bytes);
   size_t queued_bytes() const;
   void before_close();

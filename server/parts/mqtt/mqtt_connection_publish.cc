@@ -62,7 +62,7 @@ void MqttConnection::on_publish(uint8_t flags, std::string_view body) {
                 "the PUBLISH has QoS 2, which reject_qos2_publish forbids");
   stats_.count_in(packet.payload.size());
   if (has_only_alias) admission_.charge(0, packet.topic.size());
-  publish_packet(packet);
+  if (packet.qos == 0 || !service_.refuses_publishes()) publish_packet(packet);
 }
 
 // Registers or resolves a topic alias, and validates the topic.

@@ -40,7 +40,15 @@ class MqttPart final : public ServerPart {
     return {};
   }
 
-  // JetStream closes the clients in two rounds through the reactors. After a third, the streams have their last messages.
+  void drain(DrainStep step, Reactor&) override {
+    if (service_ != nullptr && step == DrainStep::refuse) service_->refuse_publishes();
+  }
+  bool is_drained(DrainStep step, Reactor& reactor) override {
+    return service_ == nullptr || step != DrainStep::commits ||
+           !mqtt::Service::owes_pubacks(reactor);
+  }
+
+  // After one round through the reactors, the streams have the last messages of the closed clients.
   void close_clients(const Done& done) override {
     if (service_ == nullptr) return done();
     const auto save = [](const Realm& realm, const Done& then) {
@@ -48,12 +56,13 @@ class MqttPart final : public ServerPart {
       realm->upkeep().save_last_progress(then);
     };
     const Done save_all = [this, save, done] { await_each(save, done); };
-    after_rounds(3, [this, save_all] {
+    const Done save_when_open = [this, save_all] {
       const auto is_in_memory = [](const Realm& realm) { return realm->storage().is_in_memory(); };
       if (std::ranges::none_of(service_->realms(), is_in_memory)) return save_all();
       // JetStream may not have opened an account yet for which the last change has enabled it.
       after_jetstream(save_all);
-    });
+    };
+    context_.broker.reactors[0]->visit_all([](Reactor&) {}, save_when_open);
   }
 
   void await_accounts(const Done& done) override {
@@ -94,12 +103,6 @@ class MqttPart final : public ServerPart {
 
  private:
   using Realm = std::shared_ptr<mqtt::MqttAccount>;
-
-  void after_rounds(int rounds, const Done& then) {
-    if (rounds == 0) return then();
-    context_.broker.reactors[0]->visit_all(
-        [](Reactor&) {}, [this, rounds, then] { after_rounds(rounds - 1, then); });
-  }
 
   void after_jetstream(const Done& then) {
     if (PIPIT_JETSTREAM && context_.broker.jetstream != nullptr)

@@ -61,6 +61,7 @@ class PendingWrites {
   // pauses until it is sent. Without `has_to_follow`, it may overtake PUBACK packets that wait for
   // a full store.
   bool send_after_pubacks(const std::string& answer, bool has_to_follow = false);
+  bool owes_puback() const { return unanswered() != nullptr; }
 
   // Counts a write that the caller makes itself. Returns the units to pass to count_stored().
   uint32_t count_unstored(const proto::Message& message);

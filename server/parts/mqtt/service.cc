@@ -199,6 +199,15 @@ std::vector<std::shared_ptr<MqttAccount>> Service::realms() const {
   return all;
 }
 
+bool Service::owes_pubacks(Reactor& reactor) {
+  for (uint32_t slot = 0; slot < reactor.slot_count(); ++slot)
+    if (const Endpoint* const each = reactor.at(slot);
+        each != nullptr && each->way().protocol == Protocol::mqtt && !each->closing() &&
+        static_cast<const MqttConnection*>(each)->writes_.owes_puback())
+      return true;
+  return false;
+}
+
 void Service::take_accounts() { drop_accounts({}); }
 
 void Service::drop_accounts(const std::vector<Account*>& removed) {

@@ -2,6 +2,7 @@
 //
 // Lives as long as the reactors. Any thread.
 #pragma once
+#include <atomic>
 #include <cstdint>
 #include <functional>
 #include <map>
@@ -121,6 +122,11 @@ class Service final : public SessionReports {
   Senders& senders() { return senders_; }
   // [that reactor] Its connections whose RetainedSearch waits for a step, the next one first.
   std::vector<Origin>& searchers(size_t reactor) { return searchers_[reactor]; }
+  // The server stops. Connections now ignore publishes with QoS 1 and 2, which their clients repeat after reconnecting.
+  void refuse_publishes() { refuses_publishes_ = true; }
+  bool refuses_publishes() const { return refuses_publishes_; }
+  // [that reactor] True while a PUBACK for one of its open connections waits for the store.
+  static bool owes_pubacks(Reactor& reactor);
 
   // SessionReports
   Figures figures() const override;
@@ -131,6 +137,7 @@ class Service final : public SessionReports {
  private:
   Broker& broker_;
   const int port_;
+  std::atomic<bool> refuses_publishes_{false};
   Senders senders_;
   Origin listener_;  // the RetainedListener; used on the first reactor
   std::vector<std::vector<Origin>> searchers_;
