@@ -25,6 +25,7 @@ SUBSCRIBE, UNSUBSCRIBE, PINGREQ = 8, 10, 12
 HALVED_QUEUE = Documented("GUARANTEES_APPENDIX.md#lost-mqtt-messages", "a full store shortens the largest queue")
 FULL_STORE_ORDER = Documented("GUARANTEES_APPENDIX.md#reordered-mqtt-messages", "a full store reorders messages")
 REPEATED = Documented("GUARANTEES_APPENDIX.md#duplicated-mqtt-messages", "a restart after a failed write repeats QoS 2")
+IN_MEMORY = KnownDefect("MQTT state stays in memory if a write fails while its streams are created")
 UNANSWERED = KnownDefect("an MQTT 3 publish whose write has failed stays unanswered until the device reconnects")
 
 
@@ -55,6 +56,11 @@ class MqttPort:
         self.number = node.listen("mqtt")
         if self.is_websocket:
             self.number = node.listen("websocket")
+
+    def check_storage(self) -> bool:
+        """False if a restart may have lost all sessions and retained messages, so that further checks are void."""
+        return self.workload.expect(not self.node.has_logged("are kept in memory only"), "MQTT state is stored",
+                                    unless=IN_MEMORY if self.node.had_disk_fault else None)
 
     def repeated_qos2(self) -> Exemption | None:
         return REPEATED if any(life.had_disk_fault and life.end for life in self.node.lives) else None

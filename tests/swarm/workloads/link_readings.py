@@ -37,6 +37,8 @@ class LinkReadings(Workload):
         self.sensor.await_answers()
 
     def check(self) -> None:
+        if not all(port.check_storage() for port in (self.edge_port, self.hub_port) if port):
+            return
         self.sensor.store(f"{self.name}/last")
         self.await_none(self.edge.backlog, "an outbox empties")
         stored = [label_of(message.data) for message in read_stream(self.office, self.name).values()]

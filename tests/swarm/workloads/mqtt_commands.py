@@ -64,6 +64,8 @@ class MqttCommands(Workload):
         self.door.wake()
 
     def check(self) -> None:
+        if not self.port.check_storage():
+            return
         # A queue is in order, so the door's own message follows whatever a start has queued.
         self.door.await_labels([self.door.store(f"{self.name}_own").label], "a device drains its queue")
         self.door.await_labels([entry.label for entry in self.direct], "a session gets what a stream has accepted")

@@ -24,6 +24,8 @@ class MqttRetained(Workload):
         self.device.await_answers()
 
     def check(self) -> None:
+        if not self.port.check_storage():
+            return
         allowed = {topic: {""} for topic in self.topics}
         for publish in self.device.published:
             earlier = set() if publish.is_confirmed else allowed[publish.topic]

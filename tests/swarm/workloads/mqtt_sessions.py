@@ -41,6 +41,8 @@ class MqttSessions(Workload):
             client.wake()
 
     def check(self) -> None:
+        if not self.port.check_storage():
+            return
         for sender in self.senders:
             sender.store(f"{self.name}/last")
         self.check_receivers([self.reader])

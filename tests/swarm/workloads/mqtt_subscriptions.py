@@ -6,7 +6,7 @@ from tests.swarm.exemptions import Documented
 from tests.swarm.mqtt_client import MqttClient, MqttPort
 from tests.swarm.workload import Workload
 
-MAX_DEVICES = 30
+GROUPS, DEVICES_PER_GROUP = 3, 30
 UNSTORED = Documented("GUARANTEES_APPENDIX.md#mqtt", "a restart undoes an UNSUBSCRIBE whose write has failed")
 
 
@@ -22,12 +22,18 @@ class MqttSubscriptions(Workload):
         self.devices: dict[MqttClient, dict[str, bool]] = {}
 
     def run(self) -> None:
-        while self.running(0.15) and len(self.devices) < MAX_DEVICES:
-            if self.returns and self.devices and self.random.random() < 0.7:
-                device = self.random.choice(list(self.devices))
+        for group in range(GROUPS):
+            self.spawn(partial(self.change_subscriptions, group))
+
+    def change_subscriptions(self, group: int) -> None:
+        """A change takes several writes. Concurrent changes make it likely that an outage begins between two."""
+        devices: list[MqttClient] = []
+        while self.running(0.15):
+            if len(devices) == DEVICES_PER_GROUP or (self.returns and devices and self.random.random() < 0.7):
+                device = self.random.choice(devices)
                 device.wake()
             else:
-                device = MqttClient(self.port, f"device{len(self.devices)}")
+                devices.append(device := MqttClient(self.port, f"device{group}-{len(devices)}"))
             known, topic = self.devices.setdefault(device, {}), self.random.choice(self.topics)
             subscribes = not known.pop(topic, False)
             if device.try_subscribe(topic, self.random.choice([1, 2])) if subscribes else device.try_unsubscribe(topic):
@@ -35,6 +41,8 @@ class MqttSubscriptions(Workload):
             device.sleep()
 
     def check(self) -> None:
+        if not self.port.check_storage():
+            return
         commands = {topic: self.office.store(topic).label for topic in self.topics}
         for device in self.devices:
             self.spawn(partial(self.check_device, device, commands))

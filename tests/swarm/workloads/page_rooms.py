@@ -29,9 +29,9 @@ class PageRooms(PageWorkload):
             if self.reloads and self.random.random() < 0.1:
                 self.sender.do("close")
                 self.sender.open()
-        self.await_none(lambda: self.sender.ask("waiting")[0], "every `send` ends")
 
     def check(self) -> None:
+        self.await_none(lambda: self.sender.ask("waiting")[0], "every `send` ends")
         self.room.check()
         # After a reload, only the stream and its readers can tell a message's sequence.
         if self.room.limit == "none" or not self.reloads:
