@@ -14,7 +14,7 @@ class LinkMessages(Workload):
     def set_up(self) -> None:
         hub, edge = self.connect(self.edge.hub), self.connect(self.edge.node)
         self.sender, self.service = (edge, hub) if self.chance("to_hub") else (hub, edge)
-        self.sent: list[str] = []
+        self.sent: dict[str, int] = {}  # the number of the link's connection, by label
         self.served: list[str] = []
         self.answered: set[str] = set()
         self.service.subscribe(f"{self.name}.*", "workers" if self.chance("queue_group") else "")
@@ -28,7 +28,8 @@ class LinkMessages(Workload):
                     self.service.publish(message.reply.decode(), message.data)
 
     def send(self, is_request: bool) -> str:
-        self.sent.append(label := str(len(self.sent)))
+        label = str(len(self.sent))
+        self.sent[label] = self.world.links[self.edge.node.name].accepted
         if is_request:
             self.sender.call(f"{self.name}.request", label, on_reply=lambda got: self.answered.add(got.data.decode()))
         else:
@@ -50,5 +51,7 @@ class LinkMessages(Workload):
         last = {self.send(is_request=False) for _ in range(10)}
         self.await_none(lambda: last.difference(self.served), "a healthy link loses nothing")
         self.expect(not repeated(self.served), "a plain message arrives at most once", repeated(self.served))
-        wrong = overtakers(self.sent, self.served)
-        self.expect(not wrong, "a publisher's messages arrive in order", wrong)
+        # A frozen link can deliver the last bytes of an old connection after a new one has started.
+        for connection in set(self.sent.values()):
+            wrong = overtakers([label for label, number in self.sent.items() if number == connection], self.served)
+            self.expect(not wrong, "a publisher's messages arrive in order", wrong)
