@@ -162,7 +162,7 @@ std::string State::encode(int64_t now_ns) const {
   std::unordered_map<const Segment*, uint32_t> places;
   std::vector<const Segment*> kept;
   for (const auto& segment : segments) {
-    if (segment->may_go(now_ns) && segment != segments.back()) continue;
+    if (segment->is_dead(now_ns) && segment != segments.back()) continue;
     places[segment.get()] = static_cast<uint32_t>(kept.size());
     kept.push_back(segment.get());
   }

@@ -85,7 +85,7 @@ void FileStore::plan_segment(Batch& batch, size_t size) {
   segment->capacity = aligned(std::max(capacity_for(size), next_capacity()));
   const int64_t now = dead_at();
   for (const auto& old : state_.segments)
-    if (old->may_go(now)) batch.given_up.push_back(old);
+    if (old->is_dead(now) && !old->is_retired) batch.given_up.push_back(old);
   state_.roll(segment, &batch.undo);
   batch.begins = true;
   batch.checkpoint = state_.encode(now);
@@ -163,7 +163,24 @@ void FileStore::write_out() {
 
 bool FileStore::turn() {
   const std::lock_guard turn(turn_mutex_);
+  // This is not part of take_turn(), because a reactor may call that.
+  if (!std::ranges::all_of(retired_, &Segment::is_pinned)) {
+    std::unique_lock lock(mutex_);
+    const auto unpinned = take_unpinned();
+    pressure_.set_releasing(true);
+    lock.unlock();
+    give_up(unpinned);
+    finish_release();
+  }
   return take_turn();
+}
+
+void FileStore::finish_release() {
+  pressure_.measure(reserve_);
+  const std::lock_guard lock(mutex_);
+  pressure_.set_releasing(false);
+  weigh_folder();
+  if (is_near_disk_limit() && on_sealed) on_sealed();
 }
 
 bool FileStore::take_turn() {
@@ -208,18 +225,12 @@ bool FileStore::take_turn() {
   const bool index_now = done.begins && unindexed_.size() > options_.unindexed_segments;
   lock.unlock();
 
-  if (roomy) shrink(*roomy);
+  if (roomy) files_.shrink(*roomy);
   if (roomy && done.on_reserve) reserve_.restore();
   if (index_now) write_an_index();
   if (!done.given_up.empty()) give_up(done.given_up);
   if (done.drops_spare) reserve_.drop_spare();
-  if (done.begins) {
-    pressure_.measure(reserve_);
-    const std::lock_guard again(mutex_);
-    pressure_.set_releasing(false);
-    weigh_folder();
-    if (is_near_disk_limit() && on_sealed) on_sealed();
-  }
+  if (done.begins) finish_release();
   if (!done.definitions.empty()) definitions_.add(done.definitions);
   if (!log_.has_unsynced()) definitions_.release();
   if (was_read_only) listener_->writable_again();
@@ -341,7 +352,10 @@ void FileStore::commit(Batch& batch) {
     // In front of the one that has begun; later ones may have been planned already.
     const auto begun = std::find(state_.segments.begin(), state_.segments.end(), batch.segment);
     if (begun != state_.segments.begin()) unindexed_.push_back(*std::prev(begun));
-    if (!batch.given_up.empty()) forget(batch.given_up);
+    if (!batch.given_up.empty()) {
+      retire(batch.given_up);
+      batch.given_up = take_unpinned();
+    }
     half_begun_ = cannot_rewrite_ = false;
     written_to_ = batch.segment;
     weigh_folder();
@@ -358,16 +372,26 @@ void FileStore::commit(Batch& batch) {
   committed_end_ = batch.offset + batch.bytes.size();
 }
 
-void FileStore::forget(const std::vector<std::shared_ptr<Segment>>& segments) {
-  const auto is_given_up = [&](const std::shared_ptr<Segment>& segment) {
-    return std::find(segments.begin(), segments.end(), segment) != segments.end();
-  };
+void FileStore::retire(const std::vector<std::shared_ptr<Segment>>& segments) {
+  for (const auto& segment : segments) {
+    // Several pending checkpoints may drop the same segment.
+    if (!std::exchange(segment->is_retired, true)) retired_.push_back(segment);
+    segment->ids_until_ns = 0;  // so it stays dead if the clock is set back
+  }
   for (const auto* streams : {&state_.streams, &state_.dropping})
     for (const auto& [id, stream] : *streams)
-      std::erase_if(stream->parts, [&](const auto& part) { return is_given_up(part->segment); });
-  for (const auto& segment : segments) files_.forget(*segment);
-  std::erase_if(state_.segments, is_given_up);
-  std::erase_if(unindexed_, is_given_up);
+      std::erase_if(stream->parts, [](const auto& part) { return part->segment->is_retired; });
+  std::erase_if(unindexed_, [](const auto& segment) { return segment->is_retired; });
+}
+
+std::vector<std::shared_ptr<Segment>> FileStore::take_unpinned() {
+  std::vector<std::shared_ptr<Segment>> unpinned;
+  for (const auto& segment : std::exchange(retired_, {}))
+    (segment->is_pinned() ? retired_ : unpinned).push_back(segment);
+  std::erase_if(state_.segments, [&](const auto& segment) {
+    return segment->is_retired && std::ranges::find(unpinned, segment) != unpinned.end();
+  });
+  return unpinned;
 }
 
 Ticket FileStore::fail_all(const WriteFailure& failure) {
@@ -424,22 +448,20 @@ bool FileStore::is_roomy(const Segment& segment) {
          segment.end + std::min(segment.capacity / 2, kWorthCutting) <= segment.capacity;
 }
 
-// Gives back what a sealed segment was allocated and has not used: each start leaves one behind.
-void FileStore::shrink(const Segment& segment) {
-  if (auto file = files_.data(segment)) (void)file.value()->truncate(segment.end);
-}
-
 void FileStore::give_up(const std::vector<std::shared_ptr<Segment>>& segments) {
   std::vector<std::string> unneeded;
   for (const auto& segment : segments) {
+    files_.forget(*segment);
     std::string name = SegmentFiles::data_name(segment->id);
     (void)vfs_.remove(SegmentFiles::index_name(segment->id));
     // What was damaged is kept for somebody to look at.
     may_have_damaged_files_ = may_have_damaged_files_ || segment->damaged;
     if (segment->damaged)
       (void)vfs_.rename(name, name + SegmentFiles::kDamagedSuffix);
-    else
+    else if (segment->may_be_reused)
       unneeded.push_back(std::move(name));
+    else if (vfs_.remove(name))
+      (void)vfs_.sync_names();
   }
   reserve_.recycle(std::move(unneeded));
 }

@@ -85,14 +85,17 @@ void Compaction::begin_releasing(const State& state, int64_t now_ns) {
 
 bool Compaction::needs_checkpoint(const State& state, int64_t now_ns) const {
   return std::ranges::any_of(state.segments, [&](const auto& segment) {
-    return released_.contains(segment->id) && segment->may_go(now_ns);
+    return released_.contains(segment->id) && segment->may_go(now_ns) && !segment->is_retired;
   });
 }
 
 void Compaction::begin_wiping(const State& state, const Segment& active) {
   std::set<uint64_t> listed;
   for (const auto& segment : state.segments) {
-    if (unfinished_.contains(segment->id)) listed.insert(segment->id);
+    // A call's pin is about to end, and the file is deleted then.
+    const bool is_leaving = segment->is_retired && !segment->is_in_snapshot();
+    if (segment->is_retired) segment->may_be_reused = false;
+    if (unfinished_.contains(segment->id) && !is_leaving) listed.insert(segment->id);
     released_.erase(segment->id);
     if (!segment->sorted && cut_below_ <= segment->id && segment->id < active.id)
       uncut_.push_back(segment);

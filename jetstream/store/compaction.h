@@ -53,7 +53,7 @@ class Compaction {
   void begin_releasing(const State& state, int64_t now_ns);
   bool needs_checkpoint(const State& state, int64_t now_ns) const;
 
-  // `active` is the segment that was last begun on the disk.
+  // [turn lock] `active` is the segment that was last begun on the disk.
   void begin_wiping(const State& state, const Segment& active);
   // [turn lock] Wipes one file. Returns false if none is left.
   Result<bool> wipe_next();
@@ -74,7 +74,7 @@ class Compaction {
   uint64_t step_ = 0;       // the last selected step
   int64_t step_at_ns_ = 0;  // the wall-clock time of that step
   std::bitset<kSteps> selected_;
-  std::set<uint64_t> unfinished_;  // selected segments that the checkpoint still lists
+  std::set<uint64_t> unfinished_;  // selected segments whose files are still in use
   std::set<uint64_t> due_;         // those of them that this step still has to rewrite
   std::set<uint64_t> released_;
   std::vector<std::shared_ptr<Segment>> uncut_;

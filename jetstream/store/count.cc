@@ -212,7 +212,7 @@ Result<FileSnapshot::Tally> FileSnapshot::count_entries(const SubjectFilter& fil
   for (auto held = part_at(range.first); held != parts_.end() && held->part.first_seq <= range.last;
        ++held) {
     const Part& part = held->part;
-    auto index = this->index(part, patience);
+    auto index = this->index(*held, patience);
     if (!index) return index.take_error();
     std::unique_lock lock(store_.mutex_, std::defer_lock);
     if (part.live_index) lock.lock();

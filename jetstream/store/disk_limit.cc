@@ -56,11 +56,12 @@ void FileStore::weigh_folder() {
   }
   uint64_t taken = 0, needed = 0;
   dead_bytes_ = 0;
+  const DeferredCopies deferred(state_);
   for (const auto& segment : state_.segments) {
     // Nothing can be done yet about the active segment, or one that a snapshot holds.
     if (segment == state_.segments.back() || segment->is_dead(now) != segment->may_go(now))
       continue;
-    taken += occupied_bytes(*segment);
+    taken += deferred.contains(*segment) ? needed_bytes(*segment) : occupied_bytes(*segment);
     needed += needed_bytes(*segment);
     if (segment->is_dead(now)) dead_bytes_ += occupied_bytes(*segment);
   }

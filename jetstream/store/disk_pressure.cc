@@ -33,7 +33,7 @@ void DiskPressure::weigh(const State& state, int64_t now_ns) {
   const auto uncompressed = segments_to_compress(state);
   for (const auto& segment : state.segments) {
     // The store cannot release the active segment, or one that a snapshot holds.
-    if (segment == state.segments.back() || segment->hold.use_count() > 1) continue;
+    if (segment == state.segments.back() || segment->is_in_snapshot()) continue;
     stored += segment->end;
     largest = std::max(largest, segment->end);
     if (segment->is_dead(now_ns))

@@ -12,7 +12,7 @@
 // A new segment is at most a sixteenth of the free space, and `room` grows to the size of merged segments, so a copy of
 // any segment fits there. If a quota leaves less than the file system reports, segments shrink, down to 64 KiB. Under a
 // limit, or while less than 128 MiB are free, each sealed segment is cut to its last record. A segment without messages
-// is released by the next checkpoint, unless a snapshot reads it.
+// is released by the next checkpoint, or after its last reader (pinned_segment.h).
 //
 // On a full disk the store copies the remaining messages first from the neighbouring segments that free most space.
 // Each copy uses `room`, which the old segments then replace.

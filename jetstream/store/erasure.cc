@@ -1,8 +1,8 @@
 // How a FileStore removes an erased message from all of its files. Besides the message's own record, these may have it:
 //
 //   the copy of a segment that tidy() is writing      is revoked, and tidy() drops it
-//   the sources of a copy, until the next checkpoint  are searched, and the record is overwritten
-//   released segments with damage                     are searched in the same way
+//   the sources of a copy, until they are released    have the record overwritten that their index names
+//   released segments with damage                     are searched, and the record is overwritten
 //   segments that the start has set aside             are searched, too, but never removed
 //   `spare` and `room`                                are wiped
 //   the unused end of a segment in a reused file      is cut off, or wiped in the active segment
@@ -30,6 +30,41 @@ namespace pipit::js::store {
 namespace {
 
 using ErasedMessages = std::set<std::pair<StreamId, uint64_t>>;
+
+using ErasedRange = std::pair<ErasedMessages::const_iterator, ErasedMessages::const_iterator>;
+
+ErasedRange erased_in(const Segment::CopiedPart& part, const ErasedMessages& messages) {
+  return {messages.lower_bound({part.stream, part.range.first}),
+          messages.upper_bound({part.stream, part.range.last})};
+}
+
+bool may_have_copy(const Segment& source, const ErasedMessages& messages) {
+  if (source.has_unknown_copies) return !messages.empty();
+  return std::ranges::any_of(source.copied_parts, [&](const Segment::CopiedPart& part) {
+    const ErasedRange range = erased_in(part, messages);
+    return range.first != range.second;
+  });
+}
+
+// Returns the records of these messages in the source of a copy. Nothing: only a search of the file can find them all.
+std::optional<std::vector<Erase>> find_in_index(SegmentFiles& files, const PinnedSegment& source,
+                                                const ErasedMessages& messages) {
+  if (source->has_unknown_copies) return {};
+  std::vector<Erase> erases;
+  for (const Segment::CopiedPart& part : source->copied_parts) {
+    for (auto [message, end] = erased_in(part, messages); message != end; ++message) {
+      const uint64_t seq = message->second;
+      const auto index = files.index(source, part.count, part.stream);
+      if (!index) return {};
+      const auto number = index.value()->lower_bound(seq);
+      if (!number || number.value() >= index.value()->size()) return {};
+      const auto entry = index.value()->entry(number.value());
+      if (!entry || entry.value().seq != seq) return {};
+      erases.push_back({nullptr, entry.value().offset, entry.value().bytes, part.stream, seq});
+    }
+  }
+  return erases;
+}
 
 // Returns where the last record of the file ends.
 Result<uint64_t> erase_in_file(const std::shared_ptr<File>& file, const SegmentFormat& format,
@@ -144,7 +179,8 @@ std::optional<Error> FileStore::erase_fault() {
 
 Result<void> FileStore::erase_copies(const Segment& active, uint64_t active_end) {
   ErasedMessages moved;  // only a rewrite leaves a whole segment with a second record
-  std::vector<std::shared_ptr<Segment>> sources, uncut;
+  std::vector<PinnedSegment> sources;
+  std::vector<std::shared_ptr<Segment>> uncut;
   std::shared_ptr<RevocableFile> copy;
   bool copy_makes_room = false;
   {
@@ -154,7 +190,8 @@ Result<void> FileStore::erase_copies(const Segment& active, uint64_t active_end)
     for (const auto& segment : state_.segments) {
       if (segment.get() == &active) break;
       if (segment->id > wiped_through_) uncut.push_back(segment);
-      if (segment->is_dead(0) && !moved.empty()) sources.push_back(segment);
+      if (segment->is_dead(0) && may_have_copy(*segment, moved))
+        sources.emplace_back(segment, mutex_);
     }
     if (copying_.rewrite != nullptr) {
       if (std::exchange(copying_.has_old_records, false))
@@ -168,17 +205,17 @@ Result<void> FileStore::erase_copies(const Segment& active, uint64_t active_end)
   PIPIT_TRY(reserve_.wipe());
   for (const auto& segment : uncut) PIPIT_TRY(SegmentFiles::cut_to_records(vfs_, *segment));
   if (active.id > wiped_through_) {
-    auto file = files_.data(active);
-    if (!file) return file.take_error();
-    PIPIT_TRY(wipe_file(*file.value(), active_end));
+    PIPIT_TRY(files_.wipe(active, active_end));
     wiped_through_ = active.id;
   }
   for (const auto& segment : sources) {
     auto file = vfs_.open(SegmentFiles::data_name(segment->id), Vfs::Mode::existing);
     if (!file && file.error().sys_errno == ENOENT) continue;
     if (!file) return file.take_error();
-    if (auto end = erase_in_file(file.value(), segment->format, segment->end, moved); !end)
-      return end.take_error();
+    if (const auto erases = find_in_index(files_, segment, moved))
+      PIPIT_TRY(SegmentFiles::erase(*file.value(), segment->format, *erases));
+    else
+      PIPIT_TRY(erase_in_file(file.value(), segment->format, segment->end, moved));
   }
   if (!report_.set_aside.empty()) {
     const auto lineage = Lineage::load(vfs_, active);

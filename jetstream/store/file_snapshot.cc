@@ -30,18 +30,20 @@ FileSnapshot::FileSnapshot(FileStore& store, const Stream& stream, uint64_t from
   for (size_t i = first; i < stream.parts.size(); ++i) {
     const Part& part = *stream.parts[i];
     if (part.first_seq > through_) break;
-    if (!part.is_bare(View::committed)) parts_.push_back({part, part.segment->hold});
+    if (!part.is_bare(View::committed)) parts_.emplace_back(part, store.mutex_, PinnedBy::snapshot);
   }
 }
 
-std::vector<FileSnapshot::Held>::const_iterator FileSnapshot::part_at(uint64_t seq) const {
+std::vector<PinnedPart>::const_iterator FileSnapshot::part_at(uint64_t seq) const {
   return std::ranges::lower_bound(parts_, seq, {},
-                                  [](const Held& held) { return held.part.last_seq; });
+                                  [](const PinnedPart& held) { return held.part.last_seq; });
 }
 
-Result<std::shared_ptr<Index>> FileSnapshot::index(const Part& part, Patience patience) const {
+Result<std::shared_ptr<Index>> FileSnapshot::index(const PinnedPart& held,
+                                                   Patience patience) const {
+  const Part& part = held.part;
   if (part.live_index) return std::shared_ptr<Index>(part.live_index);
-  return store_.files_.index(part.segment, part.count, id_, patience);
+  return store_.files_.index(held.pin, part.count, id_, patience);
 }
 
 // Iterates over the snapshot's parts that overlap `range`, newest first.
@@ -69,7 +71,7 @@ class FileSnapshot::Survey {
              (!filter_.literal.empty() && part_->lacks(hash_subject(filter_.literal))));
     here_ = {std::max(range_.first, part_->first_seq), std::min(range_.last, part_->last_seq)};
     first_kept_ = part_->next_kept(here_.first, view_);
-    auto index = snapshot_.index(*part_);
+    auto index = snapshot_.index(*next_);
     if (!index) return index.take_error();
     index_ = std::move(index).value();
     if (part_->live_index) lock_.lock();
@@ -291,7 +293,7 @@ class FileSnapshot::Survey {
   const View view_;
   SequenceRange here_;
   uint64_t first_kept_ = 0;  // all messages of `here_` before this sequence are deleted
-  std::vector<Held>::const_iterator next_;
+  std::vector<PinnedPart>::const_iterator next_;
   std::unique_lock<FairMutex> lock_;
   const Part* part_ = nullptr;
   std::shared_ptr<Index> index_;
@@ -313,7 +315,7 @@ Lookup<StoredMessage> FileSnapshot::read(uint64_t seq) {
   const Part& part = held->part;
   std::vector<IndexEntry> found;
   {
-    auto index = this->index(part);
+    auto index = this->index(*held);
     if (!index) return index.take_error();
     std::unique_lock lock(store_.mutex_, std::defer_lock);
     if (part.live_index) lock.lock();
@@ -322,9 +324,7 @@ Lookup<StoredMessage> FileSnapshot::read(uint64_t seq) {
     if (!resume) return resume.take_error();
   }
   if (found.empty()) return no_such_message();
-  auto file = store_.files_.data(*part.segment);
-  auto message = file ? store_.files_.read(*file.value(), part.segment->format, found.front())
-                      : Result<StoredMessage>(file.take_error());
+  auto message = store_.files_.read(held->pin, found.front());
   if (message) return std::move(message).value();
   // No fallback to the store: it would report a message that was deleted since as absent.
   if (message.error().sys_errno != 0) {
@@ -343,7 +343,7 @@ Result<std::vector<uint64_t>> FileSnapshot::list_range(const SubjectFilter& filt
   for (auto held = part_at(from); held != parts_.end() && found.size() < most; ++held) {
     const Part& part = held->part;
     if (part.first_seq > last) break;
-    auto index = this->index(part);
+    auto index = this->index(*held);
     if (!index) return index.take_error();
     // A prefix search scans all subjects of the active segment, so it must be worth that cost.
     for (uint32_t along = part.live_index ? kNone : kSealedLookAlong;
@@ -493,7 +493,7 @@ Result<void> FileSnapshot::subjects(const SubjectFilter& filter,
   SubjectMerge merge(&store_.mutex_, store_.files_, id_, filter, through_, View::committed);
   {
     const std::lock_guard lock(store_.mutex_);
-    for (const Held& held : parts_) merge.add(held.part);
+    for (const PinnedPart& held : parts_) merge.add(held.part, store_.mutex_);
   }
   return merge.visit(visit);
 }

@@ -1,5 +1,5 @@
 // FileSnapshot: a point-in-time view of a file stream. It copies the stream's parts with their
-// deletions, and prevents the release of their segments. It reads sealed segments without the
+// deletions, and pins their segments. It reads sealed segments without the
 // store's lock. For the active segment it takes the lock, and yields it periodically.
 #pragma once
 #include <functional>
@@ -11,6 +11,7 @@
 #include <string_view>
 #include <vector>
 
+#include "jetstream/store/pinned_segment.h"
 #include "jetstream/store/state.h"
 #include "jetstream/store/store.h"
 
@@ -51,16 +52,13 @@ class FileSnapshot final : public Snapshot {
                         const std::function<void(std::string_view, uint64_t)>& visit);
 
  private:
-  struct Held {
-    Part part;
-    std::shared_ptr<const bool> hold;  // prevents the release of the part's segment
-  };
   class Survey;
   using SubjectCounts = std::map<std::string, uint64_t>;
 
   // The first part that reaches up to `seq` or beyond it.
-  std::vector<Held>::const_iterator part_at(uint64_t seq) const;
-  Result<std::shared_ptr<Index>> index(const Part& part, Patience patience = Patience::wait) const;
+  std::vector<PinnedPart>::const_iterator part_at(uint64_t seq) const;
+  Result<std::shared_ptr<Index>> index(const PinnedPart& held,
+                                       Patience patience = Patience::wait) const;
   // Returns nullopt if the filter may match many subjects in any part.
   Result<std::optional<SubjectCounts>> count_few_subjects(const SubjectFilter& filter) const;
 
@@ -68,7 +66,7 @@ class FileSnapshot final : public Snapshot {
   const StreamId id_;
   const uint64_t through_;
   uint64_t subject_most_ = UINT64_MAX;  // the upper limit of messages of one subject
-  std::vector<Held> parts_;             // by sequence
+  std::vector<PinnedPart> parts_;       // by sequence
 };
 
 }  // namespace pipit::js::store

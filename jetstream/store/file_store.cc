@@ -52,9 +52,9 @@ FileStore::FileStore(Vfs& vfs, Clock& clock, StoreListener& listener,
       files_(vfs, options_.cache_bytes, options_.build_bytes, options_.verify,
              options_.descriptors),
       messages_(options_.message_cache_bytes),
-      state_([this](const Part& part, StreamId stream, Patience patience) {
-        return files_.index(part.segment, part.count, stream, patience);
-      }) {
+      state_(files_.indexes_for_state()) {
+  // Recovery replays the log without the lock, before any other thread knows the store.
+  files_.is_state_locked = [this] { return mutex_.is_held_by_caller() || !written_to_; };
   state_.tails.set_size(options_.cache_bytes / 2);
   files_.on_incomplete = [this] {
     if (on_sealed) on_sealed();

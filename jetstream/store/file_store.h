@@ -10,7 +10,7 @@
 // I2  Either every pending batch is taken back or none: what comes after a failure saw its effects.
 // I3  A segment is begun by a checkpoint that is on the disk, twice, before the first record of it.
 //     If that fails, no record follows in the old one either: a copy may already say that it ended.
-// I4  A segment is given up only when no copy of the checkpoint names it any more.
+// I4  A segment is given up only when no copy of the checkpoint names it any more, and no reader pins it.
 //
 // Recovery (recovery.cc):
 // 1. The newer valid checkpoint is read. If both copies are damaged, or one is of a later version, the start fails and
@@ -216,7 +216,8 @@ class FileStore final : public Store {
       const std::function<void(std::string_view subject, uint64_t count)>& visit) override;
   Result<std::vector<SequenceRange>> deleted(StreamId id, size_t limit) override;
 
-  // [any thread, the store's] Writes one batch, or syncs what is due. False: nothing to do.
+  // [any thread, the store's] Releases unpinned segments, and writes one batch or syncs what is due.
+  // False: nothing to do.
   bool turn();
   // [one thread at a time] A piece of the work behind, at most one segment of it. False: none.
   bool tidy();
@@ -292,7 +293,8 @@ class FileStore final : public Store {
     bool drops_spare = false;  // the store is idle, and returns what compression has freed
     bool grows = false;        // segments are larger from this one on
     std::string checkpoint;
-    std::vector<std::shared_ptr<Segment>> given_up;  // segments that the checkpoint does not name
+    // The segments that the checkpoint does not name. After commit(): those whose files can be released now.
+    std::vector<std::shared_ptr<Segment>> given_up;
     uint32_t number_before = 0, records_before = 0;
     std::shared_ptr<File> file;
   };
@@ -347,13 +349,14 @@ class FileStore final : public Store {
   // Looks into parts, one after the other, without the lock but for the one that is written: from
   // the oldest to the newest that reaches beyond `seq`, or back from the newest that begins before.
   // `look` says whether it goes on. With a `subject`, parts are left out whose filter does not have it.
+  // `stopped_at`, if not null, receives the segment of the part at which `look` has stopped.
   enum class Way : uint8_t { forwards, backwards };
   using Look = std::function<Result<bool>(const Part& part, Index& index)>;
   // These take the lock.
-  bool has_part(StreamId id, const std::shared_ptr<Part>& part);
   Result<uint64_t> last_seq(StreamId id, View view);
   Result<void> look_through(StreamId id, uint64_t seq, Way way, const Look& look,
-                            std::string_view subject = {}, Patience patience = Patience::wait);
+                            std::string_view subject = {}, Patience patience = Patience::wait,
+                            std::optional<PinnedSegment>* stopped_at = nullptr);
   void remember(StreamId id, const SubjectFilter& filter, const Stream::LastMatch& match);
   // The newest message of a subject up to `through`, or the n-th newest; 0: none.
   Result<uint64_t> newest(StreamId id, std::string_view subject, uint64_t through, View view,
@@ -408,13 +411,15 @@ class FileStore final : public Store {
   bool takes_reserve(Batch& batch, const Error& error);
   Result<void> keep_poisoned_index(const Segment& next);
   void commit(Batch& batch);
-  void forget(const std::vector<std::shared_ptr<Segment>>& segments);
+  void retire(const std::vector<std::shared_ptr<Segment>>& segments);
+  // With both locks. Takes the retired segments without a pin out of the State, for give_up().
+  std::vector<std::shared_ptr<Segment>> take_unpinned();
+  void finish_release();  // takes the lock
   void keep_bytes(Batch& batch);
   // Rolls back all uncommitted writes, whose last ticket is then `written_`. Returns the first failed ticket.
   Ticket fail_all(const WriteFailure& failure);
   bool cuts_segments();
   static bool is_roomy(const Segment& segment);
-  void shrink(const Segment& segment);
   void give_up(const std::vector<std::shared_ptr<Segment>>& segments);
   bool sync_if_due();
 
@@ -560,6 +565,8 @@ class FileStore final : public Store {
   std::mutex turn_mutex_;  // of the rest; taken before mutex_
   LogWriter log_{vfs_, clock_, options_.sync_interval_ns};
   FolderAudit audit_{vfs_};
+  // The segments of the State with `is_retired`.
+  std::vector<std::shared_ptr<Segment>> retired_;
   std::vector<Erase> unfinished_;  // bodies still to be overwritten
   std::vector<Erase> unswept_;     // messages that other files may still have
   uint64_t wiped_through_ = 0;     // segments up to this id have nothing after their records

@@ -3,7 +3,7 @@
 busy = get_option('b_sanitize').contains('address') ? ['optimization=1'] : []
 store_sources = files('bloom_filter.cc', 'commit.cc', 'count.cc', 'due.cc', 'file_store.cc', 'index.cc',
   'index_file.cc', 'lookup.cc', 'mark.cc', 'memory_pool.cc', 'memory_store.cc', 'memory_stream.cc', 'message_cache.cc',
-  'packing.cc', 'part_filters.cc', 'part_scan.cc', 'quick_read.cc', 'reads.cc', 'record.cc', 'removal.cc',
+  'packing.cc', 'pinned_segment.cc', 'part_filters.cc', 'part_scan.cc', 'quick_read.cc', 'reads.cc', 'record.cc', 'removal.cc',
   'segment_files.cc', 'segment_scan.cc', 'sequence_set.cc', 'state.cc', 'subject_merge.cc', 'trim.cc', 'vfs.cc',
   'file_window.cc', 'memory_limit.cc', 'memory_room.cc', 'memory_vfs.cc', 'index_writer.cc', 'index_format.cc',
   'log_writer.cc', 'record_format1.cc', 'record_format2.cc', 'token_index.cc', 'running_counts.cc',

@@ -82,6 +82,7 @@ void FileStore::drop_filters_without_room() {
 bool FileStore::make_filters() {
   struct Chosen {
     std::shared_ptr<Part> part;
+    PinnedSegment segment;
     StreamId stream = 0;
     uint32_t count = 0;
     bool is_for_ids = false;
@@ -95,12 +96,12 @@ bool FileStore::make_filters() {
       if (auto part = part_without_id_filter(*stream, now);
           part && ids < options_.segment_records) {
         ids += part->ids;
-        all.push_back({part, id, part->count, true});
+        all.push_back({part, {part->segment, mutex_}, id, part->count, true});
       }
       if (subjects >= options_.segment_records) continue;
       if (auto part = part_without_subject_filter(*stream)) {
         subjects += part->count;
-        all.push_back({part, id, part->count, false});
+        all.push_back({part, {part->segment, mutex_}, id, part->count, false});
       }
     }
   }
@@ -110,7 +111,7 @@ bool FileStore::make_filters() {
   for (const Chosen& chosen : all) {
     // The margin prevents building and dropping the same filter repeatedly.
     if (filters_.bytes + filters_.most / 8 > room_for_filters()) break;
-    auto index = files_.index(chosen.part->segment, chosen.count, chosen.stream);
+    auto index = files_.index(chosen.segment, chosen.count, chosen.stream);
     // Skips an index with missing messages, which find_missing() has to handle first.
     if (!index || index.value()->size() != chosen.count) continue;
     auto filter = chosen.is_for_ids ? BloomFilter::of_ids(*index.value(), filters_)

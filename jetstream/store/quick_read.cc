@@ -80,14 +80,12 @@ Lookup<StoredMessage> FileStore::quick_read(StreamId id, const FindPlace& find) 
   const IndexEntry& entry = place->index;
   if (const StoredMessage* const kept = messages_.find(id, entry.seq)) return *kept;
   if (entry.bytes > kReadAtOnceBytes) return too_slow();
-  auto file = files_.data(*place->part->segment);
-  if (!file) return too_slow();
-  const SegmentFormat format = place->part->segment->format;
+  const PinnedSegment segment(place->part->segment, mutex_);
   const uint64_t clears = messages_.clears();
   lock.unlock();
-  auto message = files_.read(*file.value(), format, entry, Patience::now);
+  auto message = files_.read(segment, entry, Patience::now);
   quick_reads_fail_.store(!message, std::memory_order_relaxed);
-  // Moved meanwhile, or damaged: who may wait finds out.
+  // Erased meanwhile, or damaged: who may wait finds out.
   if (!message) return too_slow();
   if (entry.bytes <= MessageCache::kMessageMax) {
     lock.lock();
@@ -116,8 +114,7 @@ BlockRef FileStore::read_ahead(StreamId id, uint64_t seq, size_t most, Patience 
   constexpr uint64_t kBytesMost = 64 * 1024, kGapMost = 4096;  // of other streams, in between
   std::array<IndexEntry, 64> near;
   size_t count = 0;
-  std::shared_ptr<File> file;
-  SegmentFormat format;
+  std::optional<PinnedSegment> segment;
   {
     const std::lock_guard lock(mutex_);
     const Stream* const stream = state_.find(id);
@@ -149,12 +146,9 @@ BlockRef FileStore::read_ahead(StreamId id, uint64_t seq, size_t most, Patience 
       near[count++] = entry;
     }
     if (count == 0) return {};
-    auto opened = files_.data(*part.segment);
-    if (!opened) return {};
-    file = std::move(opened).value();
-    format = part.segment->format;
+    segment.emplace(part.segment, mutex_);
   }
-  return files_.read_run(*file, format, std::span(near).first(count), seq, patience);
+  return files_.read_run(*segment, std::span(near).first(count), seq, patience);
 }
 
 }  // namespace pipit::js::store

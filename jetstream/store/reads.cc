@@ -58,12 +58,6 @@ void keep_if_present(FairMutex& mutex, State& state, MessageCache& cache, Stream
   if (place && place.value()) cache.keep(id, message);
 }
 
-// True if the index is unreadable, or has fewer than `count` messages. Besides damage, the cause may be that the
-// store has copied the segment meanwhile, and deleted or reused its file.
-bool lacks_messages(const Result<std::shared_ptr<Index>>& index, uint32_t count) {
-  return !index || index.value()->size() < count;
-}
-
 }  // namespace
 
 // Sealed segments are searched without the lock: only whoever searches waits for the disk. The
@@ -100,13 +94,12 @@ Result<uint64_t> FileStore::search(StreamId id, const SubjectFilter& filter, Seq
           *part, *part->live_index,
           {filter, from, range.last, most, kLookUnderLock, view, along, rows, &tokens_, id}, found);
     } else {
-      const Part copy = *part;
+      const PinnedPart copy(*part, mutex_);
       lock.unlock();
-      auto index = files_.index(copy.segment, copy.count, id, patience);
-      if (lacks_messages(index, copy.count) && !has_part(id, part)) continue;
+      auto index = files_.index(copy.pin, copy.part.count, id, patience);
       if (!index) return index.take_error();
       resume = State::search(
-          copy, *index.value(),
+          copy.part, *index.value(),
           {filter, from, range.last, most, kNone, view, kLookAlong, nullptr, &tokens_, id}, found);
     }
     if (!resume) return resume;
@@ -120,16 +113,14 @@ Lookup<StoredMessage> FileStore::fetch(std::unique_lock<FairMutex> lock, StreamI
                                        const State::Place& place) {
   for (State::Place at = place;;) {
     const uint64_t seq = at.index.seq;
-    const std::shared_ptr<Segment> segment = at.part->segment;
+    const PinnedSegment segment(at.part->segment, mutex_);
     lock.unlock();
-    auto file = files_.data(*segment);
-    auto message = file ? files_.read(*file.value(), segment->format, at.index)
-                        : Result<StoredMessage>(file.take_error());
+    auto message = files_.read(segment, at.index);
     if (message) {
       if (quick_reads_fail_) keep_if_present(mutex_, state_, messages_, id, message.value());
       return std::move(message).value();
     }
-    // Deleted or moved meanwhile, or it really cannot be read.
+    // The record was erased meanwhile, or is damaged or unreadable.
     lock.lock();
     auto found = stream_of(id);
     if (!found) return found.take_error();
@@ -137,6 +128,7 @@ Lookup<StoredMessage> FileStore::fetch(std::unique_lock<FairMutex> lock, StreamI
     auto again = state_.locate(*stream, seq, View::committed);
     if (!again) return again.take_error();
     if (!again.value()) return no_such_message();
+    // Only the message's current record decides whether it is lost.
     if (again.value()->part->segment != at.part->segment) {
       at = *again.value();
       continue;
@@ -213,7 +205,8 @@ Result<std::vector<uint64_t>> FileStore::list(StreamId id, const SubjectFilter& 
 }
 
 Result<void> FileStore::look_through(StreamId id, uint64_t seq, Way way, const Look& look,
-                                     std::string_view subject, Patience patience) {
+                                     std::string_view subject, Patience patience,
+                                     std::optional<PinnedSegment>* stopped_at) {
   const uint64_t hash = hash_subject(subject);
   for (;;) {
     std::unique_lock lock(mutex_);
@@ -230,29 +223,24 @@ Result<void> FileStore::look_through(StreamId id, uint64_t seq, Way way, const L
       i = way == Way::forwards ? i + 1 : i - 1;
     if (i >= parts.size()) return {};
     const std::shared_ptr<Part> part = parts[i];
+    PinnedSegment pin(part->segment, mutex_);
     Result<bool> more = true;
     if (const std::shared_ptr<LiveIndex> live = part->live_index) {
       more = look(*part, *live);
     } else {
       const Part copy = *part;
       lock.unlock();
-      auto index = files_.index(copy.segment, copy.count, id, patience);
-      if (lacks_messages(index, copy.count) && !has_part(id, part)) continue;
+      auto index = files_.index(pin, copy.count, id, patience);
       more = index ? look(copy, *index.value()) : Result<bool>(index.take_error());
-      // Its segment may have been written again meanwhile, and be gone.
-      if (!more && !has_part(id, part)) continue;
     }
     if (!more) return more.take_error();
-    if (!more.value()) return {};
+    if (!more.value()) {
+      if (stopped_at != nullptr) stopped_at->emplace(std::move(pin));
+      return {};
+    }
     if (way == Way::backwards && part->first_seq == 0) return {};
     seq = way == Way::forwards ? part->last_seq + 1 : part->first_seq - 1;
   }
-}
-
-bool FileStore::has_part(StreamId id, const std::shared_ptr<Part>& part) {
-  const std::lock_guard lock(mutex_);
-  const Stream* const stream = state_.find(id);
-  return stream != nullptr && std::ranges::find(stream->parts, part) != stream->parts.end();
 }
 
 Result<uint64_t> FileStore::newest(StreamId id, std::string_view subject, uint64_t through,
@@ -273,30 +261,26 @@ Result<uint64_t> FileStore::newest(StreamId id, std::string_view subject, uint64
 Lookup<StoredMessage> FileStore::last(StreamId id, std::string_view subject) {
   auto through = last_seq(id, View::committed);
   if (!through) return through.take_error();
-  std::shared_ptr<Segment> segment;
+  std::optional<PinnedSegment> segment;
   std::optional<IndexEntry> entry;
   const auto look = [&](const Part& part, Index& index) -> Result<bool> {
     if (part.is_bare(View::committed)) return true;
     auto found = State::likely_last_in(part, index, subject, through.value());
     if (!found) return found.take_error();
-    segment = part.segment;
     entry = found.value();
     return !entry;
   };
-  PIPIT_TRY(look_through(id, through.value(), Way::backwards, look, subject));
+  PIPIT_TRY(
+      look_through(id, through.value(), Way::backwards, look, subject, Patience::wait, &segment));
   // A message that was replaced during the search has its successor after `through`.
   if (!entry) return next(id, {subject, {}}, through.value() + 1);
-  if (auto file = files_.data(*segment)) {
-    auto message = files_.read(*file.value(), segment->format, *entry);
-    if (message && message.value().subject == subject) {
-      if (quick_reads_fail_) keep_if_present(mutex_, state_, messages_, id, message.value());
-      return std::move(message).value();
-    }
-  }
-  return last_by_sequence(id, subject);
+  auto message = files_.read(*segment, *entry);
+  if (!message || message.value().subject != subject) return last_by_sequence(id, subject);
+  if (quick_reads_fail_) keep_if_present(mutex_, state_, messages_, id, message.value());
+  return std::move(message).value();
 }
 
-// For a record that was moved, erased or damaged, and for subjects with equal hashes.
+// For a record that is erased or damaged, and for subjects with equal hashes.
 Lookup<StoredMessage> FileStore::last_by_sequence(StreamId id, std::string_view subject) {
   for (uint64_t tried = 0;;) {
     auto through = last_seq(id, View::committed);
@@ -435,8 +419,7 @@ Result<uint64_t> FileStore::look_up_id(StreamId id, std::string_view message_id,
   if (message_id.empty()) return uint64_t{0};
   const MessageId wanted = hash_id(message_id);
   struct Sealed {
-    std::shared_ptr<Part> part;  // only compared, because its fields need the lock
-    std::shared_ptr<Segment> segment;
+    PinnedSegment segment;
     uint32_t count;
   };
   std::vector<Sealed> sealed;
@@ -450,19 +433,17 @@ Result<uint64_t> FileStore::look_up_id(StreamId id, std::string_view message_id,
       if ((*part)->ids == 0 || (*part)->newest_ns < since_ns) continue;
       if (!(*part)->live_index) {
         if ((*part)->id_filter && !(*part)->id_filter->may_have(wanted)) continue;
-        sealed.push_back({*part, (*part)->segment, (*part)->count});
+        sealed.push_back({{(*part)->segment, mutex_}, (*part)->count});
         continue;
       }
       auto seq = (*part)->live_index->find_id(wanted, since_ns);
       if (seq.value() != 0 && !stream.value()->is_lost(seq.value())) return seq;
     }
   }
-  for (const auto& [part, segment, count] : sealed) {
+  for (const auto& [segment, count] : sealed) {
     auto index = files_.index(segment, count, id, patience);
-    auto seq =
-        index ? index.value()->find_id(wanted, since_ns) : Result<uint64_t>(index.take_error());
-    if ((!seq || lacks_messages(index, count)) && !has_part(id, part))
-      return look_up_id(id, message_id, since_ns, patience);
+    if (!index) return index.take_error();
+    auto seq = index.value()->find_id(wanted, since_ns);
     if (!seq) return seq;
     if (seq.value() == 0) continue;
     const std::lock_guard lock(mutex_);
@@ -514,6 +495,7 @@ template <class Question>
 auto FileStore::ask_in_time(StreamId id, const Question& question)
     -> decltype(question(std::declval<Stream&>(), Patience::now)) {
   Stream copy;
+  std::vector<PinnedSegment> pins;
   {
     const std::lock_guard lock(mutex_);
     auto stream = stream_of(id);
@@ -522,8 +504,11 @@ auto FileStore::ask_in_time(StreamId id, const Question& question)
     if (answer || !needs_patience(answer.error())) return answer;
     copy.id = id;
     copy.settings = stream.value()->settings;
-    for (const auto& part : stream.value()->parts)
-      if (!part->live_index) copy.parts.push_back(std::make_shared<Part>(*part));
+    for (const auto& part : stream.value()->parts) {
+      if (part->live_index) continue;
+      copy.parts.push_back(std::make_shared<Part>(*part));
+      pins.emplace_back(part->segment, mutex_);
+    }
   }
   (void)question(copy, Patience::wait).ok();
   const std::lock_guard lock(mutex_);

@@ -133,6 +133,9 @@ Result<void> FileStore::recover() {
         !saved && !only_refuses_writes(saved.error()))
       return saved;
 
+  for (const auto& segment : state_.segments)
+    segment->has_unknown_copies = segment->is_dead(0) && segment->counted > 0;
+
   std::set<std::string> there(names.value().begin(), names.value().end());
   PIPIT_TRY(audit_.begin(state_, there));
   (void)Lineage::update_file(vfs_, state_);  // the next start tries again
@@ -224,7 +227,8 @@ Result<void> FileStore::recover() {
     const std::lock_guard lock(mutex_);
     commit(batch);
   }
-  if (options_.disk_limit != nullptr ? active->may_shrink() : is_roomy(*active)) shrink(*active);
+  if (options_.disk_limit != nullptr ? active->may_shrink() : is_roomy(*active))
+    files_.shrink(*active);
   give_up(batch.given_up);
   reserve_.shorten();
   erase({}, *written_to_, committed_end_);

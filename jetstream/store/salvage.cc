@@ -185,7 +185,7 @@ class Salvage {
         PIPIT_TRY(choose(*stream, known->second, evidence, is_current));
       }
     }
-    return insert_messages(vfs_, files_, state_, std::exchange(chosen_, {}));
+    return insert_messages(vfs_, state_, std::exchange(chosen_, {}));
   }
 
   Result<void> choose_new_stream(StreamId id, const StreamEvidence& evidence) {
@@ -327,9 +327,7 @@ class Salvage {
   const Ambiguous ambiguous_;
   std::vector<Finding>& findings_;
   SegmentFiles files_{vfs_, 4U << 20, SIZE_MAX, true};
-  State state_{[this](const Part& part, StreamId stream, Patience) {
-    return files_.index(part.segment, part.count, stream);
-  }};
+  State state_{files_.indexes_for_state()};
   Lineage lineage_;
   std::vector<LossRecord> losses_;
   std::vector<SourceFile> sources_;

@@ -58,6 +58,7 @@ int64_t FileStore::scrub_due_ns(int64_t period_ns) {
 
 bool FileStore::scrub() {
   std::shared_ptr<Segment> segment;
+  std::optional<PinnedSegment> pin;
   std::shared_ptr<File> file;
   uint64_t end = 0;
   {
@@ -73,7 +74,7 @@ bool FileStore::scrub() {
     keep_scrub();
     if (segment) {
       end = segment->end;
-      auto opened = files_.data(*segment);
+      auto opened = files_.data(pin.emplace(segment, mutex_));
       if (!opened) return note_unreadable(opened.error()), true;
       file = opened.value();
     }
@@ -134,17 +135,21 @@ bool FileStore::scrub() {
 bool FileStore::find_missing() {
   const std::shared_ptr<Segment> segment = files_.incomplete();
   if (!segment) return false;
-  auto bytes = FileWindow::open(files_.data(*segment), segment->end);
+  std::unique_lock lock(mutex_);
+  if (segment->is_retired) return files_.counted(segment), true;
+  const PinnedSegment pin(segment, mutex_);
+  lock.unlock();
+  auto bytes = FileWindow::open(files_.data(pin), segment->end);
   std::map<StreamId, std::vector<SequenceRange>> damaged;
   if (bytes)
     damaged = damaged_sequences(bytes.value(), segment->format, segment->end, options_.verify);
   if (bytes && !bytes.value().has_failed()) {
-    const std::lock_guard lock(mutex_);
+    lock.lock();
     for (const auto& [id, stream] : state_.streams) {
       for (const auto& part : stream->parts) {
         // Deletions under way may be taken back, with what they counted: then another time.
         if (part->segment != segment || part->live_index || !part->leaving.empty()) continue;
-        auto index = files_.index(segment, part->count, id);
+        auto index = files_.index(pin, part->count, id);
         if (!index || index.value()->size() == part->count) continue;
         auto lost = state_.recount(*stream, *part, *index.value(), damaged[id]);
         if (!lost) continue;

@@ -47,9 +47,9 @@ Result<void> SegmentCopy::write_records(File* file) {
 
 Result<void> SegmentCopy::copy_part(StreamId id, const SourcePart& from, BlockCompressor& writer) {
   Target& target = targets[id];
-  const std::shared_ptr<Segment>& source = from.part->segment;
+  const PinnedSegment& source = from.segment;
   const auto cannot_read = [&](const Error& error) {
-    unreadable = source;
+    unreadable = source.get();
     return error;
   };
   auto opened = files_.index(source, from.part->count, id);
@@ -57,7 +57,7 @@ Result<void> SegmentCopy::copy_part(StreamId id, const SourcePart& from, BlockCo
   Index& index = *opened.value();
   if (index.size() < from.part->count)  // find_missing() comes first
     return Error{Errc::io, 0, "store", "messages of a segment are missing"};
-  auto data = files_.data(*source);
+  auto data = files_.data(source);
   if (!data) return data.take_error();
   FileWindow bytes(std::move(data).value(), source->end);
   BlockReader blocks;
@@ -117,7 +117,7 @@ Result<void> SegmentCopy::pass_index(const std::shared_ptr<File>& file, IndexSin
   PIPIT_TRY(bytes.status());
   for (const auto& [id, target] : targets) {
     for (const SourcePart& from : target.sources) {
-      auto index = files_.index(from.part->segment, from.part->count, id);
+      auto index = files_.index(from.segment, from.part->count, id);
       if (!index) return index.take_error();
       for (uint32_t i = 0; i < index.value()->ids(); ++i) {
         auto row = index.value()->id(i);

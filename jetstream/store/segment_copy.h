@@ -25,12 +25,13 @@ class BlockCompressor;
 class SegmentCopy {
  public:
   struct Source {
-    std::shared_ptr<Segment> segment;
+    PinnedSegment segment;
     uint32_t erased = 0;  // Segment::erased when the copy began
   };
   // A stream's part of a source, with its deletions at the start of the copy.
   struct SourcePart {
     std::shared_ptr<Part> part;
+    PinnedSegment segment;
     SequenceSet gone;
   };
   // What is copied of one stream.

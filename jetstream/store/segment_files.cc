@@ -83,51 +83,62 @@ size_t SegmentFiles::bytes() {
   return bytes;
 }
 
-Result<std::shared_ptr<File>> SegmentFiles::data(const Segment& segment) {
-  const auto open = this->open(segment.id);
-  const std::lock_guard lock(open->mutex);
-  if (!open->data) {
-    auto file = vfs_.open(data_name(segment.id), Vfs::Mode::existing);
-    if (!file) return file;
-    open->data = std::move(file).value();
-  }
+Result<void> SegmentFiles::open_data(Open& open) {
+  const std::lock_guard lock(open.mutex);
+  if (open.data) return {};
+  auto file = vfs_.open(data_name(open.id), Vfs::Mode::existing);
+  if (!file) return file.take_error();
+  open.data = std::move(file).value();
+  return {};
+}
+
+Result<std::shared_ptr<File>> SegmentFiles::data(const PinnedSegment& segment) {
+  const auto open = this->open(segment->id);
+  PIPIT_TRY(open_data(*open));
   return open->data;
 }
 
-Result<std::shared_ptr<Index>> SegmentFiles::index(const std::shared_ptr<Segment>& segment,
-                                                   uint32_t count, StreamId stream,
-                                                   Patience patience) {
-  const auto open = this->open(segment->id);
-  std::shared_ptr<IndexFile> index_file;
-  {
-    std::unique_lock lock(open->mutex, std::defer_lock);
-    if (patience == Patience::wait)
-      lock.lock();
-    else if (!lock.try_lock())
-      return would_wait();
-    if (!open->index) {
-      auto file = vfs_.open(index_name(segment->id), Vfs::Mode::existing);
-      if (!file) {
-        // A segment may be given up while it is copied. It must not get an index file again then.
-        if (auto records = vfs_.open(data_name(segment->id), Vfs::Mode::existing); !records)
-          return records.take_error();
-        const bool is_missing = file.error().sys_errno == ENOENT;
-        file = vfs_.open(index_name(segment->id), Vfs::Mode::create);
-        if (!file && is_missing &&
-            (forbids_writes(file.error()) || file.error().sys_errno == ENOSPC))
-          file = std::shared_ptr<File>(std::make_shared<RefusedFile>(file.take_error()));
-      }
-      if (!file) return file.take_error();
-      auto index = IndexFile::open(
-          file.value(), segment->id, segment->format.key, segment->end, cache_,
-          [this, segment, to = file.value()] { return rebuild(*segment, to); }, patience);
-      if (!index) return index.take_error();
-      open->index = std::move(index).value();
-      open->index_bytes = open->index->bytes();
-    }
-    index_file = open->index;
+Result<void> SegmentFiles::open_index(Open& open, const std::shared_ptr<Segment>& segment,
+                                      Patience patience) {
+  std::unique_lock lock(open.mutex, std::defer_lock);
+  if (patience == Patience::wait)
+    lock.lock();
+  else if (!lock.try_lock())
+    return would_wait();
+  if (open.index) return {};
+  auto file = vfs_.open(index_name(segment->id), Vfs::Mode::existing);
+  if (!file) {
+    // A missing segment must not get an index file.
+    if (auto records = vfs_.open(data_name(segment->id), Vfs::Mode::existing); !records)
+      return records.take_error();
+    const bool is_missing = file.error().sys_errno == ENOENT;
+    file = vfs_.open(index_name(segment->id), Vfs::Mode::create);
+    if (!file && is_missing && (forbids_writes(file.error()) || file.error().sys_errno == ENOSPC))
+      file = std::shared_ptr<File>(std::make_shared<RefusedFile>(file.take_error()));
   }
-  auto index = index_file->part(stream, patience);
+  if (!file) return file.take_error();
+  auto index = IndexFile::open(
+      file.value(), segment->id, segment->format.key, segment->end, cache_,
+      [this, segment, to = file.value()] { return rebuild(*segment, to); }, patience);
+  if (!index) return index.take_error();
+  open.index = std::move(index).value();
+  open.index_bytes = open.index->bytes();
+  return {};
+}
+
+State::IndexOf SegmentFiles::indexes_for_state() {
+  return [this](const Part& part, StreamId stream, Patience patience) {
+    PIPIT_ASSERT(part.segment->is_pinned() || !is_state_locked || is_state_locked());
+    return index_of(part.segment, part.count, stream, patience);
+  };
+}
+
+Result<std::shared_ptr<Index>> SegmentFiles::index_of(const std::shared_ptr<Segment>& segment,
+                                                      uint32_t count, StreamId stream,
+                                                      Patience patience) {
+  const auto open = this->open(segment->id);
+  PIPIT_TRY(open_index(*open, segment, patience));
+  auto index = open->index->part(stream, patience);
   if (!index) index = std::make_shared<LiveIndex>();
   if (index->size() > count)
     return damaged("a segment's index has more messages than the checkpoint");
@@ -175,8 +186,12 @@ Result<std::string> SegmentFiles::rebuild(const Segment& segment,
   return encode_index(segment.format.key, segment.end, views);  // the disk is full or failing
 }
 
-Result<StoredMessage> SegmentFiles::read(File& file, const SegmentFormat& format,
-                                         const IndexEntry& entry, Patience patience) const {
+Result<StoredMessage> SegmentFiles::read(const PinnedSegment& segment, const IndexEntry& entry,
+                                         Patience patience) {
+  const auto open = this->open(segment->id);
+  PIPIT_TRY(open_data(*open));
+  File& file = *open->data;
+  const SegmentFormat& format = segment->format;
   std::string bytes(to_size(most_record_bytes(entry)), '\0');
   auto n = read_all(file, std::as_writable_bytes(std::span(bytes)), entry.offset, patience);
   if (!n) return n.take_error();
@@ -195,10 +210,13 @@ Result<StoredMessage> SegmentFiles::read(File& file, const SegmentFormat& format
                        std::string(view.payload)};
 }
 
-BlockRef SegmentFiles::read_run(File& file, const SegmentFormat& format,
-                                std::span<const IndexEntry> entries, uint64_t first_seq,
-                                Patience patience) const {
+BlockRef SegmentFiles::read_run(const PinnedSegment& segment, std::span<const IndexEntry> entries,
+                                uint64_t first_seq, Patience patience) {
   PIPIT_ASSERT(!entries.empty() && entries.front().offset <= entries.back().offset);
+  const auto open = this->open(segment->id);
+  if (!open_data(*open)) return {};
+  File& file = *open->data;
+  const SegmentFormat& format = segment->format;
   const uint64_t begin = entries.front().offset;
   const size_t size = to_size(entries.back().offset + most_record_bytes(entries.back()) - begin);
   auto block = std::make_shared<MessageBlock>();
@@ -246,8 +264,11 @@ Result<void> SegmentFiles::erase(std::vector<Erase> all) {
         first, all.end(), [&segment](const Erase& each) { return each.segment.get() != &segment; });
     // The file that is open already may be so only for reading, or may have lost its name.
     auto file = vfs_.open(data_name(segment.id), Vfs::Mode::existing);
-    if (!file) file = data(segment);
-    if (!file) return file.take_error();
+    if (!file) {
+      const auto open = this->open(segment.id);
+      PIPIT_TRY(open_data(*open));
+      file = open->data;
+    }
     PIPIT_TRY(erase(*file.value(), segment.format, {first, end}));
     first = end;
   }
@@ -281,6 +302,17 @@ Result<void> SegmentFiles::erase(File& file, const SegmentFormat& format,
   for (const Erasure& body : bodies)
     PIPIT_TRY(write_all(file, bytes_of(std::string(body.body_size, '\0')), body.body_at));
   return file.sync();
+}
+
+void SegmentFiles::shrink(const Segment& segment) {
+  if (const auto open = this->open(segment.id); open_data(*open))
+    (void)open->data->truncate(segment.end);
+}
+
+Result<void> SegmentFiles::wipe(const Segment& segment, uint64_t offset) {
+  const auto open = this->open(segment.id);
+  PIPIT_TRY(open_data(*open));
+  return wipe_file(*open->data, offset);
 }
 
 Result<void> SegmentFiles::cut_to_records(Vfs& vfs, const Segment& segment) {

@@ -13,6 +13,7 @@
 
 #include "jetstream/store/decoded_blocks.h"
 #include "jetstream/store/index_file.h"
+#include "jetstream/store/pinned_segment.h"
 #include "jetstream/store/state.h"
 #include "jetstream/store/vfs.h"
 
@@ -45,11 +46,20 @@ class SegmentFiles {
             (std::clamp(descriptors, kOtherDescriptors + 2, kDescriptorsMost) - kOtherDescriptors) /
             2) {}
 
-  Result<std::shared_ptr<File>> data(const Segment& segment);
+  // A file or an index may be read only while its pin lasts, so a temporary pin is refused.
+  Result<std::shared_ptr<File>> data(const PinnedSegment& segment);
+  void data(PinnedSegment&&) = delete;
   // Of a sealed segment, in which the stream had `count` messages. One that was made again may have
   // fewer, where records are damaged: then the segment is noted as incomplete.
-  Result<std::shared_ptr<Index>> index(const std::shared_ptr<Segment>& segment, uint32_t count,
-                                       StreamId stream, Patience patience = Patience::wait);
+  Result<std::shared_ptr<Index>> index(const PinnedSegment& segment, uint32_t count,
+                                       StreamId stream, Patience patience = Patience::wait) {
+    return index_of(segment.get(), count, stream, patience);
+  }
+  void index(PinnedSegment&&, uint32_t, StreamId, Patience = Patience::wait) = delete;
+  // For the constructor of the State. Its reads need no pin, because no segment leaves it during a call.
+  // Requires: at each read the segment is pinned, or `is_state_locked` is null or returns true.
+  State::IndexOf indexes_for_state();
+  std::function<bool()> is_state_locked;
   void forget(const Segment& segment);  // its files are about to go, or another index comes
   // One that was noted; nothing: there is none. Who counted what is there says so.
   std::shared_ptr<Segment> incomplete();
@@ -62,15 +72,19 @@ class SegmentFiles {
   // Messages that are neighbours in the file, by one read. Those before the first
   // that is damaged; null: that is the first, or the read has failed. Requires: they rise, there is
   // one, and from `first_seq` on none in front of it or in between.
-  BlockRef read_run(File& file, const SegmentFormat& format, std::span<const IndexEntry> entries,
-                    uint64_t first_seq, Patience patience) const;
+  BlockRef read_run(const PinnedSegment& segment, std::span<const IndexEntry> entries,
+                    uint64_t first_seq, Patience patience);
   // A message's record, checked to be the one of `seq`.
-  Result<StoredMessage> read(File& file, const SegmentFormat& format, const IndexEntry& entry,
-                             Patience patience = Patience::wait) const;
+  Result<StoredMessage> read(const PinnedSegment& segment, const IndexEntry& entry,
+                             Patience patience = Patience::wait);
   // Overwrites these messages with zeros, and syncs that. It can be repeated after a failure or a crash.
   Result<void> erase(std::vector<Erase> all);
   // The same for records of one file.
   static Result<void> erase(File& file, const SegmentFormat& format, std::span<const Erase> erases);
+  // [turn lock] Gives back the space that a sealed segment was allocated and has not used. A failure only costs that space.
+  void shrink(const Segment& segment);
+  // [turn lock] Like wipe_file().
+  Result<void> wipe(const Segment& segment, uint64_t offset);
   // Truncates the file of a sealed segment after its last record, and fsyncs it. A missing file is not an error.
   static Result<void> cut_to_records(Vfs& vfs, const Segment& segment);
   // Adds a message that a scan of its segment has found to the index of its stream.
@@ -86,19 +100,23 @@ class SegmentFiles {
  private:
   struct Open {
     const uint64_t id = 0;
-    std::mutex mutex;  // of the two below
+    std::mutex mutex;  // of the two below, each of which is set once
     std::shared_ptr<File> data;
     std::shared_ptr<IndexFile> index;
     std::atomic<size_t> index_bytes{0};  // of memory
   };
   std::shared_ptr<Open> open(uint64_t id);
+  Result<void> open_data(Open& open);
+  Result<void> open_index(Open& open, const std::shared_ptr<Segment>& segment, Patience patience);
+  Result<std::shared_ptr<Index>> index_of(const std::shared_ptr<Segment>& segment, uint32_t count,
+                                          StreamId stream, Patience patience);
   Result<std::string> rebuild(const Segment& segment, const std::shared_ptr<File>& file);
   Result<MessageView> message_in(Bytes bytes, const SegmentFormat& format, const IndexEntry& entry,
                                  std::string& unpacked) const;
 
   Vfs& vfs_;
   BlockCache cache_;
-  mutable DecodedBlocks decoded_;
+  DecodedBlocks decoded_;
   const size_t build_bytes_;
   const bool verify_;
   const size_t open_max_;

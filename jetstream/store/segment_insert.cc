@@ -153,7 +153,7 @@ Result<void> merge_part(Insertion& out, Stream& stream, const Part& part, Index&
   return {};
 }
 
-Result<void> insert_by_plan(Vfs& vfs, SegmentFiles& files, State& state, InsertionPlan& plan) {
+Result<void> insert_by_plan(Vfs& vfs, State& state, InsertionPlan& plan) {
   SourceFile replaced;
   if (plan.replaces)
     replaced = {SegmentFiles::data_name(plan.after->id), plan.after->id, plan.after->format};
@@ -168,7 +168,7 @@ Result<void> insert_by_plan(Vfs& vfs, SegmentFiles& files, State& state, Inserti
     }
     const std::shared_ptr<Part> part = std::move(*old);
     stream->parts.erase(old);
-    const auto index = files.index(plan.after, part->count, id);
+    const auto index = state.index(*part, id);
     if (!index) return index.error();
     PIPIT_TRY(merge_part(out, *stream, *part, *index.value(), replaced, messages));
   }
@@ -182,8 +182,7 @@ Result<void> insert_by_plan(Vfs& vfs, SegmentFiles& files, State& state, Inserti
 
 }  // namespace
 
-Result<void> insert_messages(Vfs& vfs, SegmentFiles& files, State& state,
-                             const FoundMessages& messages) {
+Result<void> insert_messages(Vfs& vfs, State& state, const FoundMessages& messages) {
   std::map<uint64_t, InsertionPlan> plans;  // by the id of `after`
   for (const auto& [id, found] : messages) {
     const Stream& stream = *state.find(id);
@@ -199,7 +198,7 @@ Result<void> insert_messages(Vfs& vfs, SegmentFiles& files, State& state,
     }
   }
   for (; !plans.empty(); plans.erase(plans.begin()))
-    PIPIT_TRY(insert_by_plan(vfs, files, state, plans.begin()->second));
+    PIPIT_TRY(insert_by_plan(vfs, state, plans.begin()->second));
   return vfs.sync_names();
 }
 

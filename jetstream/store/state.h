@@ -5,6 +5,7 @@
 // run of deleted messages, at most one bit a message; everything about single messages
 // is in the indexes. Not thread-safe: the store's lock guards it.
 #pragma once
+#include <atomic>
 #include <functional>
 #include <limits>
 #include <map>
@@ -49,8 +50,17 @@ struct Segment {
   bool was_examined = false;   // for compression, which is not tried again
   bool has_compressed_copy = false;  // which has replaced it
   bool being_indexed = false;  // somebody writes its index just now
-  // Whoever reads it without the store's lock, for longer than one question, keeps a copy of this.
-  std::shared_ptr<const bool> hold = std::make_shared<bool>(true);
+  bool is_retired = false;     // no checkpoint lists it, and only pins keep its files
+  bool may_be_reused = true;   // false: its payloads are due to leave the disk (compaction.h)
+  std::atomic<uint32_t> call_pins{0}, snapshot_pins{0};  // see pinned_segment.h
+  // The parts that a copy has replaced. Their records are still here, and erasures have to reach them.
+  struct CopiedPart {
+    StreamId stream = 0;
+    uint32_t count = 0;
+    SequenceRange range;
+  };
+  std::vector<CopiedPart> copied_parts;
+  bool has_unknown_copies = false;  // it may have been copied before the start
   LiveParts live_parts;  // until its index is written; also of streams that were deleted
 
   // About what the records of the messages take that are not deleted.
@@ -60,8 +70,11 @@ struct Segment {
                                  static_cast<double>(counted));
   }
   bool is_dead(int64_t now_ns) const { return live == 0 && ids_until_ns <= now_ns; }
-  // A hold begins only under the store's lock, and may end at any time: then this becomes true.
-  bool may_go(int64_t now_ns) const { return is_dead(now_ns) && hold.use_count() == 1; }
+  // A pin begins only under the store's lock, and may end at any time.
+  bool is_in_snapshot() const { return snapshot_pins > 0; }
+  bool is_pinned() const { return call_pins > 0 || is_in_snapshot(); }
+  // True if its space comes back with the next checkpoint, or as soon as the calls that read it have returned.
+  bool may_go(int64_t now_ns) const { return is_dead(now_ns) && !is_in_snapshot(); }
   // With the store's lock. A damaged file stays as it was found.
   bool may_shrink() const { return !damaged && !poisoned; }
 };

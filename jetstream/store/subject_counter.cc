@@ -29,7 +29,7 @@ class SubjectSlice {
         last_(last),
         seen_(stream.parts.empty() ? 0 : stream.parts.back()->segment->format.key) {
     for (const auto& part : stream.parts)
-      if (part->live > 0) parts_.push_back({*part, part->segment->hold});
+      if (part->live > 0) parts_.emplace_back(*part, mutex);
   }
 
   // Call it without the lock. Returns false at `max_work`; found() is then too low.
@@ -41,7 +41,7 @@ class SubjectSlice {
       if (part.live_index)
         count_in_memory(part);
       else
-        PIPIT_TRY(count_sealed(part));
+        PIPIT_TRY(count_sealed(part, parts_.back().pin));
     }
     return work_ <= max_work_;
   }
@@ -51,11 +51,6 @@ class SubjectSlice {
   uint64_t fixed_work() const { return fixed_work_; }
 
  private:
-  struct Held {
-    Part part;
-    std::shared_ptr<const bool> hold;
-  };
-
   // The newest entry decides most rows. For the others, this scans only the live messages.
   void count_in_memory(const Part& part) {
     constexpr uint32_t kReadsUnderLock = 4096;
@@ -100,10 +95,10 @@ class SubjectSlice {
 
   bool covers(uint64_t hash) const { return first_ <= hash && hash <= last_; }
 
-  Result<void> count_sealed(const Part& part) {
+  Result<void> count_sealed(const Part& part, const PinnedSegment& segment) {
     work_ += kWorkOfPart;
     fixed_work_ += kWorkOfPart;
-    auto opened = files_.index(part.segment, part.count, stream_);
+    auto opened = files_.index(segment, part.count, stream_);
     if (!opened) return opened.take_error();
     Index& index = *opened.value();
     if (part.live < part.count / kWorkOfMessage) return count_remaining(part, index);
@@ -161,7 +156,7 @@ class SubjectSlice {
   const StreamId stream_;
   const uint64_t first_, last_;
   SeenSubjects seen_;
-  std::vector<Held> parts_;
+  std::vector<PinnedPart> parts_;
   uint64_t work_ = 0, fixed_work_ = 0, max_work_ = 0;
 };
 

@@ -15,11 +15,8 @@ bool SubjectMerge::takes(std::string_view subject) const {
   return !filter_.matches || filter_.matches(subject);
 }
 
-void SubjectMerge::add(const Part& part) {
-  if (part.is_bare(view_)) return;
-  Source& source = sources_.emplace_back();
-  source.part = part;
-  source.hold = part.segment->hold;
+void SubjectMerge::add(const Part& part, const FairMutex& store_lock) {
+  if (!part.is_bare(view_)) sources_.emplace_back(part, store_lock);
 }
 
 // With what was there when it was added.
@@ -38,7 +35,7 @@ Result<void> SubjectMerge::open(Source& source) {
     source.index = copy(source.part);
     return {};
   }
-  auto index = files_.index(source.part.segment, source.part.count, stream_);
+  auto index = files_.index(source.pin, source.part.count, stream_);
   if (!index) return index.take_error();
   source.index = std::move(index).value();
   return {};

@@ -1,6 +1,6 @@
 // SubjectMerge: the subjects of a stream over all of its parts. The rows of a sealed index stand in
 // the order of their hashes, so the parts are merged while no more than a block of rows of each is
-// in memory. Keeps copies of parts, and holds their segments. What is still being written is copied
+// in memory. Keeps copies of parts, and pins their segments. What is still being written is copied
 // piece by piece, so that nobody waits long for the store's lock.
 #pragma once
 #include <memory>
@@ -29,7 +29,7 @@ class SubjectMerge {
 
   // With the store's lock. If all that is under way is taken back before the answer, that may be
   // wrong about it.
-  void add(const Part& part);
+  void add(const Part& part, const FairMutex& store_lock);
 
   // Every subject that the filter takes and that has messages, with their number.
   Result<void> visit(const std::function<void(std::string_view, uint64_t)>& visit);
@@ -38,9 +38,8 @@ class SubjectMerge {
   Result<void> excess(uint64_t most, const std::function<Result<void>(uint64_t seq)>& visit);
 
  private:
-  struct Source {
-    Part part;
-    std::shared_ptr<const bool> hold;
+  struct Source : PinnedPart {
+    using PinnedPart::PinnedPart;
     std::shared_ptr<Index> index;
     std::vector<SubjectRow> rows;  // a block of them; of a part being written, all
     size_t at = 0;

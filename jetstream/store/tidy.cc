@@ -110,6 +110,7 @@ bool FileStore::tidy() {
 
 bool FileStore::write_an_index() {
   std::shared_ptr<Segment> segment;
+  std::optional<PinnedSegment> pin;  // or the new file could outlive its segment
   LiveParts parts;
   {
     const std::lock_guard lock(mutex_);
@@ -117,6 +118,7 @@ bool FileStore::write_an_index() {
                                     [](const auto& each) { return !each->being_indexed; });
     if (first == unindexed_.end()) return false;
     segment = *first;
+    pin.emplace(segment, mutex_);
     segment->being_indexed = true;
     parts = segment->live_parts;
   }
@@ -148,7 +150,7 @@ bool FileStore::roll_for_space() {
   const int64_t now = dead_at();
   if (health_.is_full() || health_.is_on_reserve()) release_unneeded_ids(state_, clock_, now);
   for (const auto& segment : state_.segments) {
-    if (!segment->may_go(now) || segment == state_.segments.back()) continue;
+    if (!segment->may_go(now) || segment->is_retired || segment == state_.segments.back()) continue;
     dead += (tight || is_near_disk_limit_) && is_roomy(*segment) ? segment->end : segment->capacity;
     if (segment->has_compressed_copy) compressed += segment->end;
     // The index is all that a rewrite has left of a segment with only ids.
@@ -218,12 +220,14 @@ Result<bool> FileStore::rewrite_some() {
   if (has_forgotten) return true;
   if (!copied) return copied.error();
   if (!is_copied) return false;
+  const std::shared_ptr<Segment> copy = rewrite->segment;
+  rewrite.reset();  // unpins the sources
   // Until a checkpoint says so, a start begins with the old ones again.
   (void)roll_for_space();
   // Erasures may outdate each copy in turn, and publishers must not wait for that to end.
   const std::lock_guard lock(mutex_);
   if ((waits_for_merge_ || pressure_.is_critical()) &&
-      std::ranges::count(state_.segments, rewrite->segment) == 0)
+      std::ranges::count(state_.segments, copy) == 0)
     cannot_rewrite_ = true;
   return true;
 }
@@ -310,9 +314,11 @@ std::optional<SegmentCopy> FileStore::choose_rewrite() {
         index_bytes(segment) <= 2 * options_.index_bytes;
     return segment.poisoned || segment.live_bytes < segment.counted / 2 || interleaved;
   };
+  const DeferredCopies deferred(state_);
   const auto is_usable = [&, monotonic_ns =
                                  clock_.monotonic_ns()](const std::shared_ptr<Segment>& segment) {
     return !segment->is_dead(now) && segment->copy_at_ns <= monotonic_ns &&
+           !deferred.contains(*segment) &&
            std::find(unindexed_.begin(), unindexed_.end(), segment) == unindexed_.end();
   };
   const auto& all = state_.segments;
@@ -338,7 +344,8 @@ std::optional<SegmentCopy> FileStore::choose_rewrite() {
     if (has_only_ids(*all[i], now) && all[i]->end > 4 * kPage && is_usable(all[i])) run = {all[i]};
   if (run.empty() && !waits_for_space_ && !waits_for_merge_) {
     const auto due = compaction_.next_segment(state_, now, [&](const Segment& segment) {
-      return segment.kept_bytes() <= room && segment.copy_at_ns <= clock_.monotonic_ns();
+      return segment.kept_bytes() <= room && segment.copy_at_ns <= clock_.monotonic_ns() &&
+             !deferred.contains(segment);
     });
     if (due && std::ranges::find(all, due) < std::ranges::find(all, written_to_) && is_usable(due))
       run = {due};
@@ -401,7 +408,7 @@ std::optional<SegmentCopy> FileStore::choose_rewrite() {
   rewrite.makes_room = chosen && tight;
   rewrite.is_for_compression = is_for_compression;
   for (const auto& segment : run) {
-    rewrite.sources.push_back({segment, segment->erased});
+    rewrite.sources.push_back({{segment, mutex_}, segment->erased});
   }
   const bool keeps_ids =
       std::ranges::any_of(run, [](const auto& each) { return each->ids_until_ns != 0; });
@@ -419,7 +426,7 @@ std::optional<SegmentCopy> FileStore::choose_rewrite() {
           gone.erase(step->seq);
         }
       }
-      rewrite.targets[id].sources.push_back({part, std::move(gone)});
+      rewrite.targets[id].sources.push_back({part, {part->segment, mutex_}, std::move(gone)});
       rewrite.targets[id].compresses = stream->settings.compress;
       base_ns = std::max(base_ns, part->newest_ns);
       const int64_t window = stream->settings.duplicate_window_ns;
@@ -494,8 +501,7 @@ bool FileStore::adopt(SegmentCopy& rewrite) {
           good = good && !(step.whole && step.whole->part == source.part);
   // All of a source may have been deleted, and the source given up.
   for (const SegmentCopy::Source& source : rewrite.sources)
-    good = good && std::find(state_.segments.begin(), state_.segments.end(), source.segment) !=
-                       state_.segments.end();
+    good = good && !source.segment->is_retired;
   if (!good || !rewrite.make_parts()) return false;
   copying_ = {};
   bool ids = false;
@@ -505,6 +511,9 @@ bool FileStore::adopt(SegmentCopy& rewrite) {
     if (!stream) continue;  // deleted meanwhile
     if (!rewrite.damaged.empty()) state_.forget_subjects(*stream), stream->removals.lose_track();
     stream->first.reset();
+    for (const SegmentCopy::SourcePart& from : target.sources)
+      from.segment->copied_parts.push_back(
+          {id, from.part->count, {from.part->first_seq, from.part->last_seq}});
     Part& part = *target.part;
     rewrite.segment->live += part.live;
     rewrite.segment->live_bytes += part.live_bytes;
@@ -539,8 +548,8 @@ bool FileStore::adopt(SegmentCopy& rewrite) {
     for (const SegmentCopy::Source& source : rewrite.sources) source.segment->damaged = true;
     if (on_pending) on_pending();
   }
-  const auto place =
-      std::find(state_.segments.begin(), state_.segments.end(), rewrite.sources.front().segment);
+  const auto place = std::find(state_.segments.begin(), state_.segments.end(),
+                               rewrite.sources.front().segment.get());
   state_.segments.insert(place, rewrite.segment);
   return true;
 }

@@ -90,7 +90,7 @@ Result<Receipt> FileStore::trim_all(Stream& stream) {
   if (!keeps_subjects && limits.max_msgs_per_subject > 0) {
     const SubjectFilter all;
     SubjectMerge merge(nullptr, files_, stream.id, all, ~uint64_t{0});
-    for (const auto& part : stream.parts) merge.add(*part);
+    for (const auto& part : stream.parts) merge.add(*part, mutex_);
     std::vector<uint64_t> over;
     PIPIT_TRY(merge.excess(static_cast<uint64_t>(limits.max_msgs_per_subject), [&](uint64_t seq) {
       over.push_back(seq);
@@ -125,7 +125,7 @@ Result<void> FileStore::trim_subjects(StreamId id, Ticket& through) {
     if (!stream) return stream.take_error();
     most = stream.value()->settings.max_msgs_per_subject;
     taken_back = taken_back_;
-    for (const auto& part : stream.value()->parts) merge.add(*part);
+    for (const auto& part : stream.value()->parts) merge.add(*part, mutex_);
   }
   if (most <= 0) return {};
   std::vector<uint64_t> over;

@@ -196,7 +196,10 @@ TEST_CASE_FIXTURE(Fixture,
 
 TEST_CASE_FIXTURE(Fixture, "a segment that was given up gets no new index file") {
   SegmentFiles files(vfs, 8 * BlockCache::kBlock, 3000, true);
-  CHECK_FALSE(files.index(std::make_shared<Segment>(), 1, 1).ok());
+  FairMutex mutex;
+  const std::lock_guard lock(mutex);
+  const PinnedSegment segment(std::make_shared<Segment>(), mutex);
+  CHECK_FALSE(files.index(segment, 1, 1).ok());
   CHECK(vfs.names().empty());
 }
 
