@@ -27,6 +27,7 @@ class DiskPressure {
   void measure(const DiskReserve& reserve) {
     measured_ = reserve.free_if_tight().value_or(kPlenty);
   }
+  bool is_tight() const { return measured_ != kPlenty; }  // [any thread] at the latest measure()
   // Updates the answers below from the segments and the latest measure().
   void weigh(const State& state, int64_t now_ns);
   // True while the store removes the files of segments that the State no longer lists.

@@ -513,6 +513,13 @@ std::shared_ptr<Index> IndexFile::part(uint32_t stream, Patience patience) {
   return std::make_shared<DiskIndex>(shared_from_this(), std::move(contents), place, patience);
 }
 
+std::vector<uint32_t> IndexFile::streams() {
+  const SharedContents now = contents();
+  std::vector<uint32_t> streams(now->parts.size());
+  std::ranges::transform(now->parts, streams.begin(), &Part::stream);
+  return streams;
+}
+
 size_t IndexFile::bytes() {
   const SharedContents now = contents();
   return sizeof *this + sizeof *now + now->renewed.size() + now->parts.size() * sizeof(Part) +

@@ -126,6 +126,12 @@ Result<void> SegmentFiles::open_index(Open& open, const std::shared_ptr<Segment>
   return {};
 }
 
+Result<std::shared_ptr<IndexFile>> SegmentFiles::index_file(const PinnedSegment& segment) {
+  const auto open = this->open(segment->id);
+  PIPIT_TRY(open_index(*open, segment.get(), Patience::wait));
+  return open->index;
+}
+
 State::IndexOf SegmentFiles::indexes_for_state() {
   return [this](const Part& part, StreamId stream, Patience patience) {
     PIPIT_ASSERT(part.segment->is_pinned() || !is_state_locked || is_state_locked());

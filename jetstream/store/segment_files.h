@@ -56,6 +56,8 @@ class SegmentFiles {
     return index_of(segment.get(), count, stream, patience);
   }
   void index(PinnedSegment&&, uint32_t, StreamId, Patience = Patience::wait) = delete;
+  Result<std::shared_ptr<IndexFile>> index_file(const PinnedSegment& segment);
+  void index_file(PinnedSegment&&) = delete;
   // For the constructor of the State. Its reads need no pin, because no segment leaves it during a call.
   // Requires: at each read the segment is pinned, or `is_state_locked` is null or returns true.
   State::IndexOf indexes_for_state();

@@ -17,6 +17,17 @@ uint64_t start_of_gap(const Part& part, Index& index, uint32_t number, uint64_t 
 
 }  // namespace
 
+uint64_t Segment::kept_bytes() const {
+  if (live_bytes >= counted) return counted == 0 ? 0 : end;
+  // A rollback may have brought messages back since the measurement.
+  const Measured base =
+      measured && live_bytes <= measured->live_bytes ? *measured : Measured{counted, end};
+  if (live_bytes == 0) return 0;
+  return std::min(end, static_cast<uint64_t>(static_cast<double>(base.kept_bytes) *
+                                             static_cast<double>(live_bytes) /
+                                             static_cast<double>(base.live_bytes)));
+}
+
 void Part::forget_cursors() {
   age_seq = 0;
   age_ns = kUnknown;

@@ -62,12 +62,17 @@ struct Segment {
   std::vector<CopiedPart> copied_parts;
   bool has_unknown_copies = false;  // it may have been copied before the start
   LiveParts live_parts;  // until its index is written; also of streams that were deleted
+  // The two sizes of its live messages at the last measurement (kept_bytes.h).
+  struct Measured {
+    uint64_t live_bytes = 0, kept_bytes = 0;
+  };
+  std::optional<Measured> measured;
+  int64_t measure_at_ns = 0;  // monotonic; a measurement has failed, and none begins before then
 
-  // About what the records of the messages take that are not deleted.
-  uint64_t kept_bytes() const {
-    if (live_bytes >= counted) return counted == 0 ? 0 : end;
-    return static_cast<uint64_t>(static_cast<double>(end) * static_cast<double>(live_bytes) /
-                                 static_cast<double>(counted));
+  // About what the records of the messages take that are not deleted. At most `end`.
+  uint64_t kept_bytes() const;
+  bool is_mostly_deleted() const {
+    return measured ? kept_bytes() < end / 2 : live_bytes < counted / 2;
   }
   bool is_dead(int64_t now_ns) const { return live == 0 && ids_until_ns <= now_ns; }
   // A pin begins only under the store's lock, and may end at any time.

@@ -8,6 +8,7 @@
 #include "jetstream/store/compression.h"
 #include "jetstream/store/file_store.h"
 #include "jetstream/store/id_space.h"
+#include "jetstream/store/kept_bytes.h"
 #include "jetstream/store/lineage.h"
 #include "jetstream/store/revocable_file.h"
 #include "jetstream/store/segment_copy.h"
@@ -91,21 +92,25 @@ std::vector<std::shared_ptr<Segment>> choose_for_space(const SpaceSearch& search
 
 bool FileStore::tidy() {
   pressure_.measure(reserve_);
-  {
-    const std::lock_guard lock(mutex_);
-    weigh_folder();
-  }
+  std::unique_lock lock(mutex_);
+  const bool is_tight = pressure_.is_tight() || health_.is_full() || is_near_disk_limit_;
+  lock.unlock();
+  const bool has_measured =
+      measure_kept_bytes(mutex_, state_, files_, is_tight, clock_.monotonic_ns());
+  lock.lock();
+  weigh_folder();
+  lock.unlock();
   definitions_.tidy();
   const bool has_worked = roll_for_space() || write_an_index() || find_missing() ||
                           compact_some().value_or(false) || rewrite_some().value_or(false) ||
                           make_filters() || try_again();
   if (!has_worked) reserve_.replenish(false);
   pressure_.measure(reserve_);
-  const std::lock_guard lock(mutex_);
+  lock.lock();
   weigh_folder();
   free_empty_parts();
   report_indexes();
-  return has_worked;
+  return has_worked || has_measured;
 }
 
 bool FileStore::write_an_index() {
@@ -178,7 +183,10 @@ Result<bool> FileStore::rewrite_some() {
         (is_near_disk_limit_ && dead_bytes_ >= segment_bytes()) ||
         (pressure_.awaits_release() && (pressure_.is_short() || pressure_.is_critical()));
     if (awaits_release && !health_.is_failing()) return false;
-    was_purged = health_.is_full_after_purge() && pending_.empty() && unindexed_.empty();
+    was_purged = health_.is_full_after_purge() && pending_.empty() && unindexed_.empty() &&
+                 std::ranges::none_of(state_.segments, [this](const auto& each) {
+                   return needs_measuring(*each, true, clock_.monotonic_ns());
+                 });
   }
   auto rewrite = choose_rewrite();
   // On a full disk the copy needs all of its space at once, so its size has to be known first.
@@ -312,7 +320,7 @@ std::optional<SegmentCopy> FileStore::choose_rewrite() {
         segment.live_bytes - contents[&segment].bytes_of_one_stream > segment.live_bytes / 10 &&
         segment.live_bytes / std::max(1u, segment.live) < (32u << 10) &&
         index_bytes(segment) <= 2 * options_.index_bytes;
-    return segment.poisoned || segment.live_bytes < segment.counted / 2 || interleaved;
+    return segment.poisoned || segment.is_mostly_deleted() || interleaved;
   };
   const DeferredCopies deferred(state_);
   const auto is_usable = [&, monotonic_ns =
