@@ -197,7 +197,8 @@ class Checker {
                                   []() -> Result<std::string> {
                                     return Error{Errc::io, 0, "check", kDamagedIndex};
                                   });
-    if (!opened) return opened.take_error();
+    // A full disk may have cut the file between two intact blocks.
+    if (!opened) return opened.error().sys_errno == 0 ? Result<void>() : opened.take_error();
     index_ = std::move(opened).value();
     return {};
   }

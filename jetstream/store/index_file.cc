@@ -454,7 +454,8 @@ Result<IndexFile::SharedContents> IndexFile::read_parts(std::string renewed, Pat
   auto there = file_->size();
   for (int attempt = 1; !there && attempt < kReadAttempts; ++attempt) there = file_->size();
   if (!there) return there.take_error();
-  const uint64_t most = contents.renewed.empty() ? there.value() : contents.renewed.size();
+  const uint64_t size_bytes = contents.renewed.empty() ? there.value() : contents.renewed.size();
+  const uint64_t most = size_bytes / kIndexBlock * kIndexPayload;  // the contents of whole blocks
   IndexHeader header;
   PIPIT_TRY(read(contents, 0, &header, sizeof header, patience));
   contents.content = header.content;

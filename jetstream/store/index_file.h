@@ -56,7 +56,8 @@ class BlockCache {
   std::unordered_map<Key, std::list<Block>::iterator, KeyHash> by_place_;
 };
 
-// Every block of an index file is what was written for these records.
+// Every block of an index file is what was written for these records. Only IndexFile::open() notices that the last
+// blocks are missing.
 bool index_is_sound(FileWindow& bytes, uint64_t key, uint64_t data_end);
 
 // An open index file. Hands out the index of each stream that has messages in the segment. Any
