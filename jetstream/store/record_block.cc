@@ -64,9 +64,16 @@ bool is_intact(const std::optional<ParsedRecord>& found) {
 }  // namespace block_format
 
 bool BlockBuilder::accepts(const Record& message) const {
-  return count_ == 0 ||
-         (message.stream == head_.stream && message.seq > head_.seq && count_ < kBlockMessages &&
-          fields_.size() + bodies_.size() + message.most_size() <= kBlockBytes);
+  if (count_ == 0) return true;
+  if (message.stream != head_.stream || message.seq <= head_.seq || count_ >= kBlockMessages)
+    return false;
+  if (fields_.size() + bodies_.size() + message.most_size() <= kBlockBytes) return true;
+  if (count_ > 1) return false;
+  // Two of the largest messages fit only by their exact size.
+  constexpr size_t kFieldsSizeBytes = 2;
+  BlockBuilder both = *this;
+  both.add(message, kLargestInBlock);
+  return kFieldsSizeBytes + both.fields_.size() + both.bodies_.size() <= kBlockBytes;
 }
 
 void BlockBuilder::add(const Record& message, uint32_t counted) {

@@ -21,8 +21,8 @@ namespace pipit::js::store {
 
 inline constexpr size_t kBlockBytes = 16U << 10;  // the most, before compression
 inline constexpr size_t kBlockMessages = 64;
-// Larger messages, by their counted size, compress well enough alone.
-inline constexpr size_t kLargestInBlock = kBlockBytes / 4;
+// By counted size. Two larger messages do not fit into one block.
+inline constexpr size_t kLargestInBlock = kBlockBytes / 2;
 // A slot has the block's offset in 8 bytes, and then its record.
 inline constexpr size_t kSlotBytes = kBlockBytes + kPage, kSlotRecordAt = 8;
 // Slots share no page with each other, or with the last record.
