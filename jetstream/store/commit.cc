@@ -388,6 +388,7 @@ std::vector<std::shared_ptr<Segment>> FileStore::take_unpinned() {
   std::vector<std::shared_ptr<Segment>> unpinned;
   for (const auto& segment : std::exchange(retired_, {}))
     (segment->is_pinned() ? retired_ : unpinned).push_back(segment);
+  for (const auto& segment : retired_) segment->live_parts.clear();  // its readers have their own
   std::erase_if(state_.segments, [&](const auto& segment) {
     return segment->is_retired && std::ranges::find(unpinned, segment) != unpinned.end();
   });

@@ -101,9 +101,8 @@ bool needs_measuring(const Segment& segment, bool is_tight, int64_t monotonic_ns
       segment.measure_at_ns > monotonic_ns)
     return false;
   const uint64_t before = segment.measured ? segment.measured->live_bytes : segment.counted;
-  return segment.live_bytes > before
-             ? segment.measured.has_value()
-             : before - segment.live_bytes > segment.end / (is_tight ? 32 : 4);
+  return std::max(before, segment.live_bytes) - std::min(before, segment.live_bytes) >
+         segment.end / (is_tight ? 32 : 4);
 }
 
 bool measure_kept_bytes(FairMutex& store_lock, const State& state, SegmentFiles& files,

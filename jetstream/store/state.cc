@@ -19,10 +19,10 @@ uint64_t start_of_gap(const Part& part, Index& index, uint32_t number, uint64_t 
 
 uint64_t Segment::kept_bytes() const {
   if (live_bytes >= counted) return counted == 0 ? 0 : end;
+  const Measured base = measured.value_or(Measured{counted, end});
   // A rollback may have brought messages back since the measurement.
-  const Measured base =
-      measured && live_bytes <= measured->live_bytes ? *measured : Measured{counted, end};
-  if (live_bytes == 0) return 0;
+  if (live_bytes >= base.live_bytes)
+    return std::min(end, base.kept_bytes + live_bytes - base.live_bytes);
   return std::min(end, static_cast<uint64_t>(static_cast<double>(base.kept_bytes) *
                                              static_cast<double>(live_bytes) /
                                              static_cast<double>(base.live_bytes)));
