@@ -14,6 +14,14 @@ test('store_sim, longer', store_sim, args: ['1000', '10000'], suite: ['sim', 'to
 # A disk that forgets what it said it had synced, and one that syncs after it said so.
 test('store_sim notices no sync', store_sim, args: ['1', '10000', 'no_sync'], suite: ['fast', 'sim'])
 test('store_sim notices a late sync', store_sim, args: ['1', '30000', 'late_sync'], suite: ['sim', 'torture'])
+# It needs the linker's --wrap, and a standard library that inlines std::mutex.
+if host_machine.system() == 'linux' and meson.get_compiler('cpp').has_header_symbol('version', '__GLIBCXX__')
+  segment_sim = executable('segment_sim', meson.project_source_root() / 'tests/sim/segment_sim.cc',
+    link_args: '-Wl,--wrap=pthread_mutex_lock,--wrap=pthread_mutex_trylock,--wrap=pthread_mutex_unlock',
+    include_directories: build_root, dependencies: [store, sim_disk], override_options: brisk)
+  test('segment_sim', segment_sim, args: ['1', '6'], suite: ['fast', 'sim'], timeout: 300)
+  test('segment_sim, longer', segment_sim, args: ['100', '120'], suite: ['sim', 'deep'], timeout: 900)
+endif
 consumer_sim = executable('consumer_sim', meson.project_source_root() / 'tests/sim/consumer_sim.cc',
   include_directories: build_root, dependencies: [jetstream, sim_disk], override_options: brisk)
 test('consumer_sim', consumer_sim, args: ['1', sanitized ? '3000' : '10000'], suite: ['fast', 'sim'], timeout: 300)

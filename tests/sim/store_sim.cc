@@ -3,6 +3,7 @@
 // RecoveryCheck says what has to hold afterwards; it is also asked, all along, of lives that might
 // follow if the power went just then, or the process died, or a bit was flipped as well. While the
 // store runs its answers are those of a model. For a quarter of the seeds, segments get format 1 between two lives.
+// For a third, a slow backup keeps a snapshot, whose messages have to stay until they are erased.
 //
 //   store_sim [first seed] [power cuts] [no_sync|late_sync]
 //
@@ -46,6 +47,7 @@ class Simulation final : public StoreListener {
     if (seed % 4 == 1) options_.part_bytes = 0;  // segments are merged whenever they can be
     if (seed % 5 == 0) options_.filter_bytes = below(2000);
     if (seed % 5 < 2) options_.compact_interval_ns = 1'000'000'000;
+    takes_backups_ = seed % 3 == 2;
     stresses_blocks_ = seed % 4 == 2;
     has_steps_ = seed % 11 < 3;  // a step ends the checks of expiry and of deleted ids
   }
@@ -85,6 +87,7 @@ class Simulation final : public StoreListener {
 
   void live() {
     vfs_.before_change = {};
+    backup_ = {};
     // Tickets begin anew with each life.
     written_ = durable_ = last_ticket_ = 0;
     if (is_mixed_ && !convert_to_format1(vfs_, [this] { return below(4) != 0; }))
@@ -129,6 +132,7 @@ class Simulation final : public StoreListener {
       was_set_ |= has_steps_ && steps_.maybe(400);
       act();
       check_counts();
+      if (takes_backups_ && below(15) == 0) renew_backup();
       if (below(3) == 0) store_->write_out();
       while (below(3) == 0 && store_->turn()) {
       }
@@ -256,6 +260,7 @@ class Simulation final : public StoreListener {
       const uint64_t first = stream.messages.begin()->first + below(stream.last_seq + 1);
       const SequenceRange range{first, first + below(4)};
       const bool erase = below(3) == 0 || stresses_blocks_;
+      if (erase) erased_.emplace_back(id, range);
       auto receipt = store_->remove(id, range, erase);
       const bool any =
           std::any_of(stream.messages.begin(), stream.messages.end(), [&](auto& entry) {
@@ -308,6 +313,29 @@ class Simulation final : public StoreListener {
     } else {
       settle();
     }
+  }
+
+  // Reads the last snapshot again, and takes the next one, whatever is uncommitted.
+  void renew_backup() {
+    for (const StoredMessage& before : backup_.messages) {
+      const bool is_erased = std::ranges::any_of(erased_, [&](const auto& each) {
+        return each.first == backup_.stream && each.second.first <= before.seq &&
+               before.seq <= each.second.last;
+      });
+      const auto now = backup_.snapshot->read(before.seq);
+      const bool may_fail = is_erased || (power_will_go_ ? is_gone() : faults_ > 0);
+      if (now.is_found() ? now.value().payload != before.payload : !may_fail)
+        return fail("a snapshot has lost message " + std::to_string(before.seq));
+    }
+    backup_ = {some_stream()};
+    auto snapshot = store_->snapshot(backup_.stream);
+    if (!snapshot) return;
+    backup_.snapshot = std::move(snapshot).value();
+    const auto seqs = backup_.snapshot->list({}, 0, SIZE_MAX);
+    if (!seqs) return;
+    for (const uint64_t seq : seqs.value())
+      if (auto message = backup_.snapshot->read(seq); message.is_found())
+        backup_.messages.push_back(std::move(message).value());
   }
 
   void roll_up(StreamId id, ModelStream& stream, const ModelMessage& by) {
@@ -572,6 +600,13 @@ class Simulation final : public StoreListener {
   bool was_set_ = false;  // the clock, which tells the store nothing of its steps
   FileStoreOptions options_;
   std::unique_ptr<FileStore> store_;
+  bool takes_backups_ = false;
+  struct Backup {
+    StreamId stream = 0;
+    std::unique_ptr<Snapshot> snapshot = {};
+    std::vector<StoredMessage> messages = {};
+  } backup_;
+  std::vector<std::pair<StreamId, SequenceRange>> erased_;
   StoreModel model_;
   std::string fault_;
   Ticket written_ = 0, durable_ = 0;

@@ -68,7 +68,7 @@ Result<std::shared_ptr<Index>> no_index(const Part&, StreamId, Patience) {
 
 TEST_CASE("a state is read back as it was written, and no prefix of it is accepted") {
   State state(no_index);
-  state.roll(std::make_shared<Segment>(Segment{.id = 5, .format = {77, 123}, .capacity = 4096}),
+  state.roll(std::shared_ptr<Segment>(new Segment{.id = 5, .format = {77, 123}, .capacity = 4096}),
              nullptr);
   Record record;
   record.kind = RecordKind::stream_put;
@@ -92,7 +92,7 @@ TEST_CASE("a state is read back as it was written, and no prefix of it is accept
   }
   state.lose(*state.find(2), {101, 104});
   state.find(2)->last_seq = 104;
-  state.roll(std::make_shared<Segment>(Segment{.id = 6, .format = {78, 0, 1}, .capacity = 8192}),
+  state.roll(std::shared_ptr<Segment>(new Segment{.id = 6, .format = {78, 0, 1}, .capacity = 8192}),
              nullptr);
 
   const std::string bytes = state.encode(0);

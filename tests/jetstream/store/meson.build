@@ -6,7 +6,7 @@ if not only_threads
     'failing_calls_test.cc', 'index_test.cc', 'long_question_test.cc',
     'limits_test.cc', 'memory_store_test.cc', 'message_cache_test.cc', 'part_memory_test.cc', 'prefix_test.cc',
     windows ? 'windows_vfs_test.cc' : 'posix_vfs_test.cc',
-    'committed_test.cc', 'compression_test.cc', 'flash_test.cc', 'running_counts_test.cc',
+    'committed_test.cc', 'compression_test.cc', 'flash_test.cc', 'running_counts_test.cc', 'segment_life_test.cc',
     'record_test.cc', 'recovery_test.cc', 'scrub_test.cc', 'sequence_set_test.cc', 'snapshot_test.cc',
     'store_contract_test.cc', 'wear_test.cc', 'failures_test.cc', 'salvage_test.cc', 'compaction_test.cc')
 endif
