@@ -25,6 +25,19 @@ uint64_t kept_for_removals(uint64_t capacity) {
   return std::min<uint64_t>(16u << 10, capacity / 8);
 }
 
+// With both locks. Takes the retired segments without a pin out of the State, for give_up().
+std::vector<std::shared_ptr<Segment>> take_unpinned(
+    State& state, std::vector<std::shared_ptr<Segment>>& retired) {
+  std::vector<std::shared_ptr<Segment>> unpinned;
+  for (const auto& segment : std::exchange(retired, {}))
+    (segment->is_pinned() ? retired : unpinned).push_back(segment);
+  for (const auto& segment : retired) segment->live_parts.clear();  // its readers have their own
+  std::erase_if(state.segments, [&](const auto& segment) {
+    return segment->is_retired && std::ranges::find(unpinned, segment) != unpinned.end();
+  });
+  return unpinned;
+}
+
 }  // namespace
 
 void FileStore::tell(Batch& batch) {
@@ -166,7 +179,7 @@ bool FileStore::turn() {
   // This is not part of take_turn(), because a reactor may call that.
   if (!std::ranges::all_of(retired_, &Segment::is_pinned)) {
     std::unique_lock lock(mutex_);
-    const auto unpinned = take_unpinned();
+    const auto unpinned = take_unpinned(state_, retired_);
     pressure_.set_releasing(true);
     lock.unlock();
     give_up(unpinned);
@@ -354,7 +367,7 @@ void FileStore::commit(Batch& batch) {
     if (begun != state_.segments.begin()) unindexed_.push_back(*std::prev(begun));
     if (!batch.given_up.empty()) {
       retire(batch.given_up);
-      batch.given_up = take_unpinned();
+      batch.given_up = take_unpinned(state_, retired_);
     }
     half_begun_ = cannot_rewrite_ = false;
     written_to_ = batch.segment;
@@ -382,17 +395,6 @@ void FileStore::retire(const std::vector<std::shared_ptr<Segment>>& segments) {
     for (const auto& [id, stream] : *streams)
       std::erase_if(stream->parts, [](const auto& part) { return part->segment->is_retired; });
   std::erase_if(unindexed_, [](const auto& segment) { return segment->is_retired; });
-}
-
-std::vector<std::shared_ptr<Segment>> FileStore::take_unpinned() {
-  std::vector<std::shared_ptr<Segment>> unpinned;
-  for (const auto& segment : std::exchange(retired_, {}))
-    (segment->is_pinned() ? retired_ : unpinned).push_back(segment);
-  for (const auto& segment : retired_) segment->live_parts.clear();  // its readers have their own
-  std::erase_if(state_.segments, [&](const auto& segment) {
-    return segment->is_retired && std::ranges::find(unpinned, segment) != unpinned.end();
-  });
-  return unpinned;
 }
 
 Ticket FileStore::fail_all(const WriteFailure& failure) {

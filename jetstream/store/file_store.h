@@ -412,8 +412,6 @@ class FileStore final : public Store {
   Result<void> keep_poisoned_index(const Segment& next);
   void commit(Batch& batch);
   void retire(const std::vector<std::shared_ptr<Segment>>& segments);
-  // With both locks. Takes the retired segments without a pin out of the State, for give_up().
-  std::vector<std::shared_ptr<Segment>> take_unpinned();
   void finish_release();  // takes the lock
   void keep_bytes(Batch& batch);
   // Rolls back all uncommitted writes, whose last ticket is then `written_`. Returns the first failed ticket.
