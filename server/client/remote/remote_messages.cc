@@ -6,6 +6,7 @@
 
 #include "protocol/errors.h"
 #include "protocol/jetstream/ack_subject.h"
+#include "protocol/limits.h"
 #include "server/client/priority_scope.h"
 #include "server/client/remote/remote_client.h"
 
@@ -147,6 +148,8 @@ void RemoteClient::send_subscription(Subscribed& subscribed) {
 void RemoteClient::send_max(const Subscribed& subscribed) {
   const uint64_t max = subscribed.state->max.load(std::memory_order_relaxed);
   if (max <= subscribed.received_before) return;
+  // A server cannot parse a larger count, and would unsubscribe at once. on_message() enforces it.
+  if (max - subscribed.received_before > uint64_t{proto::kMaxSize}) return;
   out_.add_control("UNSUB " + std::to_string(subscribed.state->sid) + ' ' +
                    std::to_string(max - subscribed.received_before) + "\r\n");
 }
