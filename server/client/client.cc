@@ -142,10 +142,14 @@ Result<Message> Client::request(std::string_view subject, const Headers& headers
 }
 
 Result<void> Client::respond(const MessageView& message, std::string_view payload) noexcept {
+  return respond(message, {}, payload);
+}
+Result<void> Client::respond(const MessageView& message, const Headers& headers,
+                             std::string_view payload) noexcept {
   constexpr const char* kWhere = "Client::respond";
   if (message.reply.empty())
     return Error{Errc::invalid_argument, 0, kWhere, "the message has no reply subject"};
-  const Outgoing out{.subject = message.reply, .bytes = payload};
+  const Outgoing out{.subject = message.reply, .headers = headers.block(), .bytes = payload};
   return link_->publish(out, kWhere);
 }
 

@@ -313,7 +313,7 @@ Result<void> answer_delivery(ClientLink& link, const MessageView& message, std::
 
 Result<std::vector<Message>> JetStream::fetch(std::string_view stream, std::string_view consumer,
                                               size_t most,
-                                              std::chrono::milliseconds timeout) noexcept {
+                                              std::chrono::milliseconds timeout) const noexcept {
   const auto fetch = std::make_shared<Fetch>(*this, stream, consumer, most, timeout, timeout_);
   auto fetched =
       wait_for<std::vector<Message>>(*link_, bounded(timeout) + timeout_, kFetch,
@@ -323,18 +323,18 @@ Result<std::vector<Message>> JetStream::fetch(std::string_view stream, std::stri
 }
 Result<void> JetStream::fetch(std::string_view stream, std::string_view consumer, size_t most,
                               std::chrono::milliseconds timeout,
-                              OnResult<std::vector<Message>> on_messages) noexcept {
+                              OnResult<std::vector<Message>> on_messages) const noexcept {
   return std::make_shared<Fetch>(*this, stream, consumer, most, timeout, timeout_)
       ->start(std::move(on_messages));
 }
 
 Result<Message> JetStream::next(std::string_view stream, std::string_view consumer,
-                                std::chrono::milliseconds timeout) noexcept {
+                                std::chrono::milliseconds timeout) const noexcept {
   return first_message(fetch(stream, consumer, 1, timeout));
 }
 Result<void> JetStream::next(std::string_view stream, std::string_view consumer,
                              std::chrono::milliseconds timeout,
-                             OnResult<Message> on_message) noexcept {
+                             OnResult<Message> on_message) const noexcept {
   return fetch(stream, consumer, 1, timeout, converting(first_message, std::move(on_message)));
 }
 
@@ -356,13 +356,13 @@ PIPIT_API Result<void> run_at_home(const JetStream& js, const char* where,
 
 Result<Subscription> JetStream::consume(std::string_view stream, std::string_view consumer,
                                         Callback<void(const MessageView&)> on_message,
-                                        Callback<void(const Error&)> on_end) noexcept {
+                                        Callback<void(const Error&)> on_end) const noexcept {
   return consume(stream, consumer, ConsumeOptions{0, std::move(on_end)}, std::move(on_message));
 }
 
-Result<Subscription> JetStream::consume(std::string_view stream, std::string_view consumer,
-                                        ConsumeOptions options,
-                                        Callback<void(const MessageView&)> on_message) noexcept {
+Result<Subscription> JetStream::consume(
+    std::string_view stream, std::string_view consumer, ConsumeOptions options,
+    Callback<void(const MessageView&)> on_message) const noexcept {
   constexpr const char* kWhere = "JetStream::consume";
   PIPIT_TRY(check_name("stream", stream, kWhere));
   PIPIT_TRY(check_name("consumer", consumer, kWhere));
@@ -375,12 +375,12 @@ Result<Subscription> JetStream::consume(std::string_view stream, std::string_vie
   return Consumption::begin(link_, std::move(order), timeout_, kWhere);
 }
 
-Result<void> JetStream::ack(const MessageView& message) noexcept {
+Result<void> JetStream::ack(const MessageView& message) const noexcept {
   return answer_delivery(*link_, message, "+ACK", "JetStream::ack");
 }
 
 Result<void> JetStream::ack_and_wait(const MessageView& message,
-                                     OnResult<void> on_stored) noexcept {
+                                     OnResult<void> on_stored) const noexcept {
   constexpr const char* kWhere = "JetStream::ack_and_wait";
   if (!message.reply.starts_with(js::kAckPrefix))
     return Error{Errc::invalid_argument, 0, kWhere,
@@ -423,21 +423,22 @@ Result<void> JetStream::ack_and_wait(const MessageView& message,
   return {};
 }
 
-Result<void> JetStream::nak(const MessageView& message, std::chrono::nanoseconds delay) noexcept {
+Result<void> JetStream::nak(const MessageView& message,
+                            std::chrono::nanoseconds delay) const noexcept {
   std::string word = "-NAK";
   if (delay.count() > 0) word += " {\"delay\":" + std::to_string(delay.count()) + '}';
   return answer_delivery(*link_, message, word, "JetStream::nak");
 }
 
-Result<void> JetStream::give_back(const MessageView& message) noexcept {
+Result<void> JetStream::give_back(const MessageView& message) const noexcept {
   return answer_delivery(*link_, message, js::kUnseenNak, "JetStream::give_back");
 }
 
-Result<void> JetStream::in_progress(const MessageView& message) noexcept {
+Result<void> JetStream::in_progress(const MessageView& message) const noexcept {
   return answer_delivery(*link_, message, kInProgress, "JetStream::in_progress");
 }
 
-Result<void> JetStream::term(const MessageView& message, std::string_view reason) noexcept {
+Result<void> JetStream::term(const MessageView& message, std::string_view reason) const noexcept {
   std::string word = "+TERM";
   // A server before 2.10 ignores a +TERM that has a reason.
   if (!reason.empty() && !JsApi(*this).is_before_2_10()) word.append(" ").append(reason);

@@ -72,14 +72,14 @@ Result<Consumption::Order> reading_order(const JsApi& api, std::string_view stre
 
 Result<Subscription> JetStream::read_ordered(
     std::string_view stream, ReadOptions options,
-    Callback<void(const MessageView&)> on_message) noexcept {
+    Callback<void(const MessageView&)> on_message) const noexcept {
   auto order = reading_order(*this, stream, std::move(options), std::move(on_message));
   if (!order.ok()) return order.take_error();
   return Consumption::begin_and_wait(link_, std::move(order).value(), timeout_, kReadOrdered);
 }
 Result<void> JetStream::read_ordered(std::string_view stream, ReadOptions options,
                                      Callback<void(const MessageView&)> on_message,
-                                     OnResult<Subscription> on_begun) noexcept {
+                                     OnResult<Subscription> on_begun) const noexcept {
   auto order = reading_order(*this, stream, std::move(options), std::move(on_message));
   if (!order.ok()) return order.take_error();
   return Consumption::begin_then(*link_, std::move(order).value(), timeout_, std::move(on_begun),

@@ -112,7 +112,7 @@ JetStream::OnStream KeyValue::opening(const JetStream& js, OnBucket then) {
   };
 }
 
-Result<void> KeyValue::create_bucket(JetStream& js, const BucketConfig& config,
+Result<void> KeyValue::create_bucket(const JetStream& js, const BucketConfig& config,
                                      OnResult<KeyValue> on_created) noexcept {
   constexpr const char* kWhere = "KeyValue::create_bucket";
   PIPIT_TRY(check_bucket(config, kWhere));
@@ -122,7 +122,7 @@ Result<void> KeyValue::create_bucket(JetStream& js, const BucketConfig& config,
                          js.timeout_, read_stream_info, opening(js, std::move(on_created)), kWhere);
 }
 
-Result<void> KeyValue::create_or_update_bucket(JetStream& js, const BucketConfig& config,
+Result<void> KeyValue::create_or_update_bucket(const JetStream& js, const BucketConfig& config,
                                                OnResult<KeyValue> on_done) noexcept {
   constexpr const char* kWhere = "KeyValue::create_or_update_bucket";
   PIPIT_TRY(check_bucket(config, kWhere));
@@ -133,7 +133,7 @@ Result<void> KeyValue::create_or_update_bucket(JetStream& js, const BucketConfig
       js.timeout_, opening(js, std::move(on_done)), kWhere);
 }
 
-Result<void> KeyValue::open(JetStream& js, std::string_view bucket,
+Result<void> KeyValue::open(const JetStream& js, std::string_view bucket,
                             OnResult<KeyValue> on_open) noexcept {
   constexpr const char* kWhere = "KeyValue::open";
   PIPIT_TRY(check_bucket(bucket, kWhere));
@@ -142,25 +142,25 @@ Result<void> KeyValue::open(JetStream& js, std::string_view bucket,
                          read_stream_info, opening(js, std::move(on_open)), kWhere);
 }
 
-Result<void> KeyValue::delete_bucket(JetStream& js, std::string_view bucket,
+Result<void> KeyValue::delete_bucket(const JetStream& js, std::string_view bucket,
                                      OnResult<void> on_deleted) noexcept {
   PIPIT_TRY(check_bucket(bucket, "KeyValue::delete_bucket"));
   return js.delete_stream(stream_of_bucket(bucket), std::move(on_deleted));
 }
 
-Result<void> KeyValue::buckets(JetStream& js,
+Result<void> KeyValue::buckets(const JetStream& js,
                                OnResult<std::vector<std::string>> on_names) noexcept {
   return list_stream_names(js, kBucketStreamPrefix, js.timeout_, std::move(on_names));
 }
 
-Result<void> KeyValue::info(OnResult<BucketInfo> on_info) noexcept {
+Result<void> KeyValue::info(OnResult<BucketInfo> on_info) const noexcept {
   return js_.stream(names_->stream, converting(bucket_of_stream, std::move(on_info)));
 }
 
 // -- Reading
 
 Result<void> KeyValue::read(std::string_view key, uint64_t revision, bool deleted_too,
-                            OnValue on_value, const char* where) {
+                            OnValue on_value, const char* where) const {
   PIPIT_TRY(check_key(key, false, where));
   if (!on_value) return Error{Errc::invalid_argument, 0, where, "the callback is null"};
   const std::string subject = names_->prefix + std::string(key);
@@ -188,11 +188,11 @@ Result<void> KeyValue::read(std::string_view key, uint64_t revision, bool delete
       where);
 }
 
-Result<void> KeyValue::get(std::string_view key, OnResult<KeyValueEntry> on_value) noexcept {
+Result<void> KeyValue::get(std::string_view key, OnResult<KeyValueEntry> on_value) const noexcept {
   return read(key, 0, false, std::move(on_value), "KeyValue::get");
 }
 Result<void> KeyValue::get(std::string_view key, uint64_t revision,
-                           OnResult<KeyValueEntry> on_entry) noexcept {
+                           OnResult<KeyValueEntry> on_entry) const noexcept {
   constexpr const char* kWhere = "KeyValue::get";
   if (revision == 0)
     return Error{Errc::invalid_argument, 0, kWhere, "the revision must be at least 1"};
@@ -202,7 +202,8 @@ Result<void> KeyValue::get(std::string_view key, uint64_t revision,
 // -- Writing
 
 Result<void> KeyValue::write(std::string_view key, std::string_view value,
-                             const PublishOptions& options, OnRevision on_done, const char* where) {
+                             const PublishOptions& options, OnRevision on_done,
+                             const char* where) const {
   PIPIT_TRY(check_key(key, false, where));
   if (!on_done) return Error{Errc::invalid_argument, 0, where, "the callback is null"};
   const JsApi api(js_);
@@ -233,12 +234,12 @@ Result<void> KeyValue::write(std::string_view key, std::string_view value,
 }
 
 Result<void> KeyValue::put(std::string_view key, std::string_view value,
-                           OnResult<uint64_t> on_done) noexcept {
+                           OnResult<uint64_t> on_done) const noexcept {
   return write(key, value, {}, std::move(on_done), "KeyValue::put");
 }
 
 Result<void> KeyValue::update(std::string_view key, std::string_view value, uint64_t revision,
-                              OnResult<uint64_t> on_done) noexcept {
+                              OnResult<uint64_t> on_done) const noexcept {
   PublishOptions options;
   options.expect_last_subject_seq = revision;
   return write(key, value, options, std::move(on_done), "KeyValue::update");
@@ -246,7 +247,7 @@ Result<void> KeyValue::update(std::string_view key, std::string_view value, uint
 
 // A deleted key still has a delete marker, which the new value must replace.
 Result<void> KeyValue::create(std::string_view key, std::string_view value,
-                              std::chrono::seconds ttl, OnResult<uint64_t> on_done) noexcept {
+                              std::chrono::seconds ttl, OnResult<uint64_t> on_done) const noexcept {
   constexpr const char* kWhere = "KeyValue::create";
   if (!on_done) return Error{Errc::invalid_argument, 0, kWhere, "the callback is null"};
   PublishOptions options;
@@ -271,7 +272,7 @@ Result<void> KeyValue::create(std::string_view key, std::string_view value,
 }
 
 Result<void> KeyValue::remove(std::string_view key, bool with_history, uint64_t revision,
-                              OnRevision on_done, const char* where) {
+                              OnRevision on_done, const char* where) const {
   PublishOptions options;
   if (revision > 0) options.expect_last_subject_seq = revision;
   PIPIT_TRY(options.headers.add(kKeyOperation, with_history ? "PURGE" : "DEL"));
@@ -280,25 +281,25 @@ Result<void> KeyValue::remove(std::string_view key, bool with_history, uint64_t 
 }
 
 Result<void> KeyValue::erase(std::string_view key, uint64_t revision,
-                             OnResult<uint64_t> on_done) noexcept {
+                             OnResult<uint64_t> on_done) const noexcept {
   return remove(key, false, revision, std::move(on_done), "KeyValue::erase");
 }
 Result<void> KeyValue::purge(std::string_view key, uint64_t revision,
-                             OnResult<uint64_t> on_done) noexcept {
+                             OnResult<uint64_t> on_done) const noexcept {
   return remove(key, true, revision, std::move(on_done), "KeyValue::purge");
 }
 
 // -- Many keys
 
 Result<Subscription> KeyValue::watch(WatchOptions options,
-                                     Callback<void(const KeyValueEntry&)> on_entry) noexcept {
+                                     Callback<void(const KeyValueEntry&)> on_entry) const noexcept {
   auto order =
       watch_order(js_, names_->stream, names_->prefix, std::move(options), std::move(on_entry));
   if (!order.ok()) return order.take_error();
   return Consumption::begin_and_wait(js_.link_, std::move(order).value(), js_.timeout_, kWatchCall);
 }
 Result<void> KeyValue::watch(WatchOptions options, Callback<void(const KeyValueEntry&)> on_entry,
-                             OnResult<Subscription> on_begun) noexcept {
+                             OnResult<Subscription> on_begun) const noexcept {
   auto order =
       watch_order(js_, names_->stream, names_->prefix, std::move(options), std::move(on_entry));
   if (!order.ok()) return order.take_error();
@@ -307,7 +308,7 @@ Result<void> KeyValue::watch(WatchOptions options, Callback<void(const KeyValueE
 }
 
 Result<void> KeyValue::keys(std::string_view pattern,
-                            OnResult<std::vector<std::string>> on_keys) noexcept {
+                            OnResult<std::vector<std::string>> on_keys) const noexcept {
   constexpr const char* kWhere = "KeyValue::keys";
   PIPIT_TRY(check_key(pattern, true, kWhere));
   return read_entries(js_, names_->stream, names_->prefix, js_.timeout_,
@@ -316,7 +317,7 @@ Result<void> KeyValue::keys(std::string_view pattern,
 }
 
 Result<void> KeyValue::history(std::string_view key,
-                               OnResult<std::vector<KeyValueEntry>> on_entries) noexcept {
+                               OnResult<std::vector<KeyValueEntry>> on_entries) const noexcept {
   constexpr const char* kWhere = "KeyValue::history";
   PIPIT_TRY(check_key(key, false, kWhere));
   return read_entries(js_, names_->stream, names_->prefix, js_.timeout_,

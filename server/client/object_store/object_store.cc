@@ -104,26 +104,27 @@ const std::string& ObjectStore::store() const noexcept { return state_->layout.s
 
 // -- Stores
 
-Result<ObjectStore> ObjectStore::create_store(JetStream& js,
+Result<ObjectStore> ObjectStore::create_store(const JetStream& js,
                                               const ObjectStoreConfig& config) noexcept {
   return wait_for<ObjectStore>(*js.link_, js.timeout_, "ObjectStore::create_store", [&](auto then) {
     return create_store(js, config, std::move(then));
   });
 }
-Result<void> ObjectStore::create_store(JetStream& js, const ObjectStoreConfig& config,
+Result<void> ObjectStore::create_store(const JetStream& js, const ObjectStoreConfig& config,
                                        OnResult<ObjectStore> on_created) noexcept {
   PIPIT_TRY(check_store_name(config.store, "ObjectStore::create_store"));
   return js.create_stream(store_stream(config),
                           ObjectStoreState::opening(js, std::move(on_created)));
 }
 
-Result<ObjectStore> ObjectStore::create_or_update_store(JetStream& js,
+Result<ObjectStore> ObjectStore::create_or_update_store(const JetStream& js,
                                                         const ObjectStoreConfig& config) noexcept {
   return wait_for<ObjectStore>(
       *js.link_, js.timeout_, "ObjectStore::create_or_update_store",
       [&](auto then) { return create_or_update_store(js, config, std::move(then)); });
 }
-Result<void> ObjectStore::create_or_update_store(JetStream& js, const ObjectStoreConfig& config,
+Result<void> ObjectStore::create_or_update_store(const JetStream& js,
+                                                 const ObjectStoreConfig& config,
                                                  OnResult<ObjectStore> on_done) noexcept {
   constexpr const char* kWhere = "ObjectStore::create_or_update_store";
   PIPIT_TRY(check_store_name(config.store, kWhere));
@@ -133,40 +134,40 @@ Result<void> ObjectStore::create_or_update_store(JetStream& js, const ObjectStor
       js.timeout_, ObjectStoreState::opening(js, std::move(on_done)), kWhere);
 }
 
-Result<ObjectStore> ObjectStore::open(JetStream& js, std::string_view store) noexcept {
+Result<ObjectStore> ObjectStore::open(const JetStream& js, std::string_view store) noexcept {
   return wait_for<ObjectStore>(*js.link_, js.timeout_, "ObjectStore::open",
                                [&](auto then) { return open(js, store, std::move(then)); });
 }
-Result<void> ObjectStore::open(JetStream& js, std::string_view store,
+Result<void> ObjectStore::open(const JetStream& js, std::string_view store,
                                OnResult<ObjectStore> on_open) noexcept {
   PIPIT_TRY(check_store_name(store, "ObjectStore::open"));
   return js.stream_info(stream_of_store(store), ObjectStoreState::opening(js, std::move(on_open)));
 }
 
-Result<void> ObjectStore::delete_store(JetStream& js, std::string_view store) noexcept {
+Result<void> ObjectStore::delete_store(const JetStream& js, std::string_view store) noexcept {
   return wait_for<void>(*js.link_, js.timeout_, "ObjectStore::delete_store",
                         [&](auto then) { return delete_store(js, store, std::move(then)); });
 }
-Result<void> ObjectStore::delete_store(JetStream& js, std::string_view store,
+Result<void> ObjectStore::delete_store(const JetStream& js, std::string_view store,
                                        OnResult<void> on_deleted) noexcept {
   PIPIT_TRY(check_store_name(store, "ObjectStore::delete_store"));
   return js.delete_stream(stream_of_store(store), std::move(on_deleted));
 }
 
-Result<std::vector<std::string>> ObjectStore::stores(JetStream& js) noexcept {
+Result<std::vector<std::string>> ObjectStore::stores(const JetStream& js) noexcept {
   return wait_for<std::vector<std::string>>(*js.link_, js.timeout_, "ObjectStore::stores",
                                             [&](auto then) { return stores(js, std::move(then)); });
 }
-Result<void> ObjectStore::stores(JetStream& js,
+Result<void> ObjectStore::stores(const JetStream& js,
                                  OnResult<std::vector<std::string>> on_names) noexcept {
   return list_stream_names(js, kObjectStreamPrefix, js.timeout_, std::move(on_names));
 }
 
-Result<ObjectStoreStatus> ObjectStore::status() noexcept {
+Result<ObjectStoreStatus> ObjectStore::status() const noexcept {
   return wait_for<ObjectStoreStatus>(state_->link, state_->timeout, "ObjectStore::status",
                                      [&](auto then) { return status(std::move(then)); });
 }
-Result<void> ObjectStore::status(OnResult<ObjectStoreStatus> on_status) noexcept {
+Result<void> ObjectStore::status(OnResult<ObjectStoreStatus> on_status) const noexcept {
   return state_->js.stream_info(state_->layout.stream,
                                 converting(status_of_store, std::move(on_status)));
 }
@@ -174,58 +175,59 @@ Result<void> ObjectStore::status(OnResult<ObjectStoreStatus> on_status) noexcept
 // -- Writing
 
 Result<ObjectInfo> ObjectStore::put(std::string_view name, std::string_view data,
-                                    const PutOptions& options) noexcept {
+                                    const PutOptions& options) const noexcept {
   return put_transfer(state_, name, Content::from_text(data, nullptr), options, "ObjectStore::put")
       ->start_and_wait();
 }
 Result<void> ObjectStore::put(std::string_view name, std::string_view data,
-                              const PutOptions& options, OnResult<ObjectInfo> on_done) noexcept {
+                              const PutOptions& options,
+                              OnResult<ObjectInfo> on_done) const noexcept {
   const auto copy = std::make_shared<std::string>(data);
   return put_transfer(state_, name, Content::from_text(*copy, copy), options, "ObjectStore::put")
       ->start(std::move(on_done));
 }
 
 Result<ObjectInfo> ObjectStore::put_file(std::string_view name, std::string_view path,
-                                         const PutOptions& options) noexcept {
+                                         const PutOptions& options) const noexcept {
   return put_transfer(state_, name, Content::from_file(path), options, "ObjectStore::put_file")
       ->start_and_wait();
 }
 Result<void> ObjectStore::put_file(std::string_view name, std::string_view path,
                                    const PutOptions& options,
-                                   OnResult<ObjectInfo> on_done) noexcept {
+                                   OnResult<ObjectInfo> on_done) const noexcept {
   return put_transfer(state_, name, Content::from_file(path), options, "ObjectStore::put_file")
       ->start(std::move(on_done));
 }
 
 Result<ObjectInfo> ObjectStore::put_from(std::string_view name, Source source,
-                                         const PutOptions& options) noexcept {
+                                         const PutOptions& options) const noexcept {
   return put_transfer(state_, name, Content::from_source(std::move(source)), options,
                       "ObjectStore::put_from")
       ->start_and_wait();
 }
 Result<void> ObjectStore::put_from(std::string_view name, Source source, const PutOptions& options,
-                                   OnResult<ObjectInfo> on_done) noexcept {
+                                   OnResult<ObjectInfo> on_done) const noexcept {
   return put_transfer(state_, name, Content::from_source(std::move(source)), options,
                       "ObjectStore::put_from")
       ->start(std::move(on_done));
 }
 
-Result<void> ObjectStore::erase(std::string_view name) noexcept {
+Result<void> ObjectStore::erase(std::string_view name) const noexcept {
   return without_object(erase_transfer(state_, name)->start_and_wait());
 }
-Result<void> ObjectStore::erase(std::string_view name, OnResult<void> on_done) noexcept {
+Result<void> ObjectStore::erase(std::string_view name, OnResult<void> on_done) const noexcept {
   return erase_transfer(state_, name)->start(converting(without_object, std::move(on_done)));
 }
 
 // -- Reading
 
-Result<std::string> ObjectStore::get(std::string_view name) noexcept {
+Result<std::string> ObjectStore::get(std::string_view name) const noexcept {
   const auto text = std::make_shared<std::string>();
   PIPIT_TRY(
       get_transfer(state_, name, Content::to_text(text), {}, "ObjectStore::get")->start_and_wait());
   return std::move(*text);
 }
-Result<void> ObjectStore::get(std::string_view name, OnResult<std::string> on_data) noexcept {
+Result<void> ObjectStore::get(std::string_view name, OnResult<std::string> on_data) const noexcept {
   if (!on_data) return Error{Errc::invalid_argument, 0, "ObjectStore::get", "the callback is null"};
   std::function<void(Result<std::string>)> then = std::move(on_data);
   const auto text = std::make_shared<std::string>();
@@ -237,57 +239,57 @@ Result<void> ObjectStore::get(std::string_view name, OnResult<std::string> on_da
 }
 
 Result<ObjectInfo> ObjectStore::get_file(std::string_view name, std::string_view path,
-                                         const GetOptions& options) noexcept {
+                                         const GetOptions& options) const noexcept {
   return get_transfer(state_, name, Content::to_file(path), options, "ObjectStore::get_file")
       ->start_and_wait();
 }
 Result<void> ObjectStore::get_file(std::string_view name, std::string_view path,
                                    const GetOptions& options,
-                                   OnResult<ObjectInfo> on_done) noexcept {
+                                   OnResult<ObjectInfo> on_done) const noexcept {
   return get_transfer(state_, name, Content::to_file(path), options, "ObjectStore::get_file")
       ->start(std::move(on_done));
 }
 
 Result<ObjectInfo> ObjectStore::get_to(std::string_view name, Sink sink,
-                                       const GetOptions& options) noexcept {
+                                       const GetOptions& options) const noexcept {
   return get_transfer(state_, name, Content::to_sink(std::move(sink)), options,
                       "ObjectStore::get_to")
       ->start_and_wait();
 }
 Result<void> ObjectStore::get_to(std::string_view name, Sink sink, const GetOptions& options,
-                                 OnResult<ObjectInfo> on_done) noexcept {
+                                 OnResult<ObjectInfo> on_done) const noexcept {
   return get_transfer(state_, name, Content::to_sink(std::move(sink)), options,
                       "ObjectStore::get_to")
       ->start(std::move(on_done));
 }
 
-Result<ObjectInfo> ObjectStore::info(std::string_view name) noexcept {
+Result<ObjectInfo> ObjectStore::info(std::string_view name) const noexcept {
   return wait_for<ObjectInfo>(state_->link, state_->timeout, "ObjectStore::info",
                               [&](auto then) { return info(name, std::move(then)); });
 }
-Result<void> ObjectStore::info(std::string_view name, OnResult<ObjectInfo> on_info) noexcept {
+Result<void> ObjectStore::info(std::string_view name, OnResult<ObjectInfo> on_info) const noexcept {
   return find_description(*state_, state_->layout, name, state_->timeout,
                           converting(object_found, std::move(on_info)), "ObjectStore::info");
 }
 
-Result<std::vector<ObjectInfo>> ObjectStore::list() noexcept {
+Result<std::vector<ObjectInfo>> ObjectStore::list() const noexcept {
   return wait_for<std::vector<ObjectInfo>>(state_->link, state_->timeout, "ObjectStore::list",
                                            [&](auto then) { return list(std::move(then)); });
 }
-Result<void> ObjectStore::list(OnResult<std::vector<ObjectInfo>> on_list) noexcept {
+Result<void> ObjectStore::list(OnResult<std::vector<ObjectInfo>> on_list) const noexcept {
   return read_entries(state_->js, state_->layout.stream, state_->layout.description_prefix(),
                       state_->timeout, {}, converting(objects_of_entries, std::move(on_list)),
                       "ObjectStore::list");
 }
 
-Result<Subscription> ObjectStore::watch(ObjectWatchOptions options,
-                                        Callback<void(const ObjectInfo&)> on_change) noexcept {
+Result<Subscription> ObjectStore::watch(
+    ObjectWatchOptions options, Callback<void(const ObjectInfo&)> on_change) const noexcept {
   return state_->descriptions.watch(
       description_watch(options), description_reader(options.ignore_deletes, std::move(on_change)));
 }
 Result<void> ObjectStore::watch(ObjectWatchOptions options,
                                 Callback<void(const ObjectInfo&)> on_change,
-                                OnResult<Subscription> on_begun) noexcept {
+                                OnResult<Subscription> on_begun) const noexcept {
   return state_->descriptions.watch(
       description_watch(options), description_reader(options.ignore_deletes, std::move(on_change)),
       std::move(on_begun));

@@ -176,18 +176,20 @@ Result<void> list_stream_names(const JsApi& api, std::string_view prefix,
 // -- Messages
 
 Result<void> JetStream::publish(std::string_view subject, std::string_view payload,
-                                const PublishOptions& options, OnResult<PubAck> on_ack) noexcept {
+                                const PublishOptions& options,
+                                OnResult<PubAck> on_ack) const noexcept {
   return publish_to_stream(*this, subject, payload, nullptr, options, timeout_, std::move(on_ack),
                            "JetStream::publish");
 }
 Result<void> JetStream::publish(std::string_view subject, Payload&& payload,
-                                const PublishOptions& options, OnResult<PubAck> on_ack) noexcept {
+                                const PublishOptions& options,
+                                OnResult<PubAck> on_ack) const noexcept {
   return publish_to_stream(*this, subject, payload.view(), &payload, options, timeout_,
                            std::move(on_ack), "JetStream::publish");
 }
 
 Result<void> JetStream::message(std::string_view stream, uint64_t seq,
-                                OnResult<StoredMessage> on_message) noexcept {
+                                OnResult<StoredMessage> on_message) const noexcept {
   constexpr const char* kWhere = "JetStream::message";
   PIPIT_TRY(check_name("stream", stream, kWhere));
   if (seq == 0) return Error{Errc::invalid_argument, 0, kWhere, "the sequence must be at least 1"};
@@ -195,7 +197,7 @@ Result<void> JetStream::message(std::string_view stream, uint64_t seq,
                           kWhere);
 }
 Result<void> JetStream::last_message(std::string_view stream, std::string_view subject,
-                                     OnResult<StoredMessage> on_message) noexcept {
+                                     OnResult<StoredMessage> on_message) const noexcept {
   constexpr const char* kWhere = "JetStream::last_message";
   PIPIT_TRY(check_name("stream", stream, kWhere));
   if (!proto::is_valid_subject(subject))
@@ -204,7 +206,7 @@ Result<void> JetStream::last_message(std::string_view stream, std::string_view s
                           kWhere);
 }
 Result<void> JetStream::delete_message(std::string_view stream, uint64_t seq,
-                                       OnResult<void> on_deleted) noexcept {
+                                       OnResult<void> on_deleted) const noexcept {
   constexpr const char* kWhere = "JetStream::delete_message";
   PIPIT_TRY(check_name("stream", stream, kWhere));
   return ask<void>(*this, js::api::delete_message(stream, seq), timeout_, read_success,
@@ -212,7 +214,7 @@ Result<void> JetStream::delete_message(std::string_view stream, uint64_t seq,
 }
 
 Result<void> JetStream::request(std::string_view api, std::string_view json,
-                                OnResult<std::string> on_response) noexcept {
+                                OnResult<std::string> on_response) const noexcept {
   constexpr const char* kWhere = "JetStream::request";
   if (api.starts_with('$'))
     return Error{Errc::invalid_argument, 0, kWhere,
@@ -232,7 +234,7 @@ Result<void> JetStream::request(std::string_view api, std::string_view json,
 
 Result<void> JetStream::replay(std::string_view receiver, std::string_view stream,
                                std::string_view consumer, const ReplayOptions& options,
-                               OnResult<Replayed> on_replayed) noexcept {
+                               OnResult<Replayed> on_replayed) const noexcept {
   constexpr const char* kWhere = "JetStream::replay";
   PIPIT_TRY(check_name("stream", receiver, kWhere));
   PIPIT_TRY(check_name("stream", stream, kWhere));
@@ -246,45 +248,46 @@ Result<void> JetStream::replay(std::string_view receiver, std::string_view strea
 // -- Streams
 
 Result<void> JetStream::create_stream(const StreamConfig& config,
-                                      OnResult<StreamInfo> on_created) noexcept {
+                                      OnResult<StreamInfo> on_created) const noexcept {
   constexpr const char* kWhere = "JetStream::create_stream";
   PIPIT_TRY(check_name("stream", config.name, kWhere));
   return ask<StreamInfo>(*this, js::api::create_stream(config.name, write_stream_config(config)),
                          timeout_, read_stream_info, std::move(on_created), kWhere);
 }
 Result<void> JetStream::update_stream(const StreamConfig& config,
-                                      OnResult<StreamInfo> on_updated) noexcept {
+                                      OnResult<StreamInfo> on_updated) const noexcept {
   constexpr const char* kWhere = "JetStream::update_stream";
   PIPIT_TRY(check_name("stream", config.name, kWhere));
   return change_stream(*this, config, keeping_unknown(config), timeout_, std::move(on_updated),
                        kWhere);
 }
 Result<void> JetStream::create_or_update_stream(const StreamConfig& config,
-                                                OnResult<StreamInfo> on_done) noexcept {
+                                                OnResult<StreamInfo> on_done) const noexcept {
   constexpr const char* kWhere = "JetStream::create_or_update_stream";
   PIPIT_TRY(check_name("stream", config.name, kWhere));
   return change_or_create(*this, config, keeping_unknown(config), timeout_, std::move(on_done),
                           kWhere);
 }
-Result<void> JetStream::stream(std::string_view name, OnResult<StreamInfo> on_info) noexcept {
+Result<void> JetStream::stream(std::string_view name, OnResult<StreamInfo> on_info) const noexcept {
   constexpr const char* kWhere = "JetStream::stream";
   PIPIT_TRY(check_name("stream", name, kWhere));
   return ask<StreamInfo>(*this, js::api::stream_info(name), timeout_, read_stream_info,
                          std::move(on_info), kWhere);
 }
 Result<void> JetStream::streams(std::string_view subject,
-                                OnResult<std::vector<StreamInfo>> on_list) noexcept {
+                                OnResult<std::vector<StreamInfo>> on_list) const noexcept {
   return all_pages<StreamInfo>(*this, js::api::list_streams, subject, timeout_, read_streams,
                                std::move(on_list), "JetStream::streams");
 }
-Result<void> JetStream::delete_stream(std::string_view name, OnResult<void> on_deleted) noexcept {
+Result<void> JetStream::delete_stream(std::string_view name,
+                                      OnResult<void> on_deleted) const noexcept {
   constexpr const char* kWhere = "JetStream::delete_stream";
   PIPIT_TRY(check_name("stream", name, kWhere));
   return ask<void>(*this, js::api::delete_stream(name), timeout_, read_success,
                    std::move(on_deleted), kWhere);
 }
 Result<void> JetStream::purge(std::string_view stream, const PurgeOptions& options,
-                              OnResult<uint64_t> on_purged) noexcept {
+                              OnResult<uint64_t> on_purged) const noexcept {
   constexpr const char* kWhere = "JetStream::purge";
   PIPIT_TRY(check_name("stream", stream, kWhere));
   return ask<uint64_t>(
@@ -295,12 +298,12 @@ Result<void> JetStream::purge(std::string_view stream, const PurgeOptions& optio
 // -- Consumers
 
 Result<void> JetStream::create_consumer(std::string_view stream, const ConsumerConfig& config,
-                                        OnResult<ConsumerInfo> on_created) noexcept {
+                                        OnResult<ConsumerInfo> on_created) const noexcept {
   return start_create_consumer(*this, stream, config, "create", timeout_, std::move(on_created),
                                "JetStream::create_consumer");
 }
 Result<void> JetStream::update_consumer(std::string_view stream, const ConsumerConfig& config,
-                                        OnResult<ConsumerInfo> on_updated) noexcept {
+                                        OnResult<ConsumerInfo> on_updated) const noexcept {
   constexpr const char* kWhere = "JetStream::update_consumer";
   PIPIT_TRY(check_name("stream", stream, kWhere));
   PIPIT_TRY(check_name("consumer", config.name, kWhere));
@@ -328,7 +331,7 @@ Result<void> JetStream::update_consumer(std::string_view stream, const ConsumerC
       kWhere);
 }
 Result<void> JetStream::consumer(std::string_view stream, std::string_view name,
-                                 OnResult<ConsumerInfo> on_info) noexcept {
+                                 OnResult<ConsumerInfo> on_info) const noexcept {
   constexpr const char* kWhere = "JetStream::consumer";
   PIPIT_TRY(check_name("stream", stream, kWhere));
   PIPIT_TRY(check_name("consumer", name, kWhere));
@@ -336,14 +339,14 @@ Result<void> JetStream::consumer(std::string_view stream, std::string_view name,
                            read_consumer_info, std::move(on_info), kWhere);
 }
 Result<void> JetStream::consumers(std::string_view stream,
-                                  OnResult<std::vector<ConsumerInfo>> on_list) noexcept {
+                                  OnResult<std::vector<ConsumerInfo>> on_list) const noexcept {
   constexpr const char* kWhere = "JetStream::consumers";
   PIPIT_TRY(check_name("stream", stream, kWhere));
   return all_pages<ConsumerInfo>(*this, js::api::list_consumers, stream, timeout_, read_consumers,
                                  std::move(on_list), kWhere);
 }
 Result<void> JetStream::delete_consumer(std::string_view stream, std::string_view name,
-                                        OnResult<void> on_deleted) noexcept {
+                                        OnResult<void> on_deleted) const noexcept {
   constexpr const char* kWhere = "JetStream::delete_consumer";
   PIPIT_TRY(check_name("stream", stream, kWhere));
   PIPIT_TRY(check_name("consumer", name, kWhere));

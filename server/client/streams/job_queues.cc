@@ -57,7 +57,7 @@ Result<DeadLetter> JetStream::dead_letter(std::string_view headers) noexcept {
 
 Result<Replayed> JetStream::replay(std::string_view receiver, std::string_view stream,
                                    std::string_view consumer,
-                                   const ReplayOptions& options) noexcept {
+                                   const ReplayOptions& options) const noexcept {
   return wait_for<Replayed>(*link_, timeout_, "JetStream::replay", [&](auto then) {
     return replay(receiver, stream, consumer, options, std::move(then));
   });

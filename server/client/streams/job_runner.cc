@@ -331,7 +331,7 @@ bool JobRunner::close() {
 
 Result<Subscription> JetStream::work(std::string_view stream, std::string_view consumer,
                                      WorkOptions options,
-                                     Callback<void(const MessageView&)> on_job) noexcept {
+                                     Callback<void(const MessageView&)> on_job) const noexcept {
   PIPIT_TRY(check_name("stream", stream, kWorkCall));
   PIPIT_TRY(check_name("consumer", consumer, kWorkCall));
   if (!on_job) return Error{Errc::invalid_argument, 0, kWorkCall, "the callback is null"};

@@ -216,7 +216,7 @@ concept HasBothForms = requires(Self& self, Completion<ValueOf<Call, Self, A...>
 PIPIT_API Result<void> run_at_home(const JetStream& js, const char* where,
                                    std::function<void(const Result<void>&)> step) noexcept;
 
-inline void give_back(JetStream js, const Message& message) { (void)js.give_back(*message); }
+inline void give_back(const JetStream& js, const Message& message) { (void)js.give_back(*message); }
 inline void give_back(const JetStream& js, const std::vector<Message>& messages) {
   for (const Message& message : messages) give_back(js, message);
 }

@@ -45,6 +45,7 @@
 #include <pipit/sync_subscription.h>
 
 #include <chrono>
+#include <concepts>
 #include <cstdint>
 #include <functional>
 #include <memory>
@@ -197,9 +198,22 @@ class PIPIT_API Client {
   PIPIT_ABI_TAG Result<Message> request(std::string_view subject, const Headers& headers,
                                         Payload&& payload,
                                         std::chrono::milliseconds timeout) noexcept;
+  // These two copy the payload. They are templates so that a payload of {} is not ambiguous.
+  template <std::convertible_to<std::string_view> Text>
+  Result<void> request(std::string_view subject, const Headers& headers, const Text& payload,
+                       std::chrono::milliseconds timeout, OnResult<MessageView> on_reply) noexcept {
+    return request(subject, headers, Payload::copy(payload), timeout, std::move(on_reply));
+  }
+  template <std::convertible_to<std::string_view> Text>
+  Result<Message> request(std::string_view subject, const Headers& headers, const Text& payload,
+                          std::chrono::milliseconds timeout) noexcept {
+    return request(subject, headers, Payload::copy(payload), timeout);
+  }
   // Answers a request: publishes to message.reply. Errc::invalid_argument: `message` is not a
   // request.
   PIPIT_ABI_TAG Result<void> respond(const MessageView& message, std::string_view payload) noexcept;
+  PIPIT_ABI_TAG Result<void> respond(const MessageView& message, const Headers& headers,
+                                     std::string_view payload) noexcept;
 
   // Waits until the server has processed all earlier calls of this client, like PING and PONG of a client
   // on TCP. When flush() returns:
@@ -213,7 +227,9 @@ class PIPIT_API Client {
   PIPIT_ABI_TAG Result<void> flush(std::chrono::milliseconds timeout,
                                    OnResult<void> on_done) noexcept;
 
-  // Drains all subscriptions, waits for the calls of this client that their callbacks have begun and for
+  // Stops new messages and jobs first: it unsubscribes as soon as the server has processed the earlier calls,
+  // so the client receives what it has published before, but not what its queued callbacks publish. Then it
+  // runs these callbacks, waits for the calls of this client that they have begun and for
   // those that follow from them, flushes, and closes the client, also if the time is over first
   // (Errc::timeout). It waits for the jobs of JetStream::work(). It also waits for unanswered requests of a
   // Service, and for each SyncSubscription whose latest next() came from another thread: until its queue is

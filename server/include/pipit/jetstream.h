@@ -333,29 +333,29 @@ class PIPIT_API JetStream {
   // Publishes a message and returns when it is stored: on the disk, unless the server's
   // sync_interval says otherwise. Errc::no_responders: no stream stores this subject.
   Result<PubAck> publish(std::string_view subject, std::string_view payload,
-                         const PublishOptions& options = {}) noexcept;
+                         const PublishOptions& options = {}) const noexcept;
   Result<void> publish(std::string_view subject, std::string_view payload,
-                       const PublishOptions& options, OnResult<PubAck> on_ack) noexcept;
+                       const PublishOptions& options, OnResult<PubAck> on_ack) const noexcept;
   // Publish without copying the payload, like Client::publish().
   Result<PubAck> publish(std::string_view subject, Payload&& payload,
-                         const PublishOptions& options = {}) noexcept;
+                         const PublishOptions& options = {}) const noexcept;
   Result<void> publish(std::string_view subject, Payload&& payload, const PublishOptions& options,
-                       OnResult<PubAck> on_ack) noexcept;
+                       OnResult<PubAck> on_ack) const noexcept;
 
   // Waits for at least one message, and returns up to `most` of those that are available; none if
   // none arrived within `timeout`. Clients that fetch from one consumer share its messages.
   // Errc::timeout: the server has not answered within `timeout` plus the timeout of this object.
   Result<std::vector<Message>> fetch(std::string_view stream, std::string_view consumer,
-                                     size_t most, std::chrono::milliseconds timeout) noexcept;
+                                     size_t most, std::chrono::milliseconds timeout) const noexcept;
   // `on_messages` gets an empty list if no message arrived within `timeout`.
   Result<void> fetch(std::string_view stream, std::string_view consumer, size_t most,
                      std::chrono::milliseconds timeout,
-                     OnResult<std::vector<Message>> on_messages) noexcept;
+                     OnResult<std::vector<Message>> on_messages) const noexcept;
   // Waits for one message. Errc::timeout: none arrived.
   Result<Message> next(std::string_view stream, std::string_view consumer,
-                       std::chrono::milliseconds timeout) noexcept;
+                       std::chrono::milliseconds timeout) const noexcept;
   Result<void> next(std::string_view stream, std::string_view consumer,
-                    std::chrono::milliseconds timeout, OnResult<Message> on_message) noexcept;
+                    std::chrono::milliseconds timeout, OnResult<Message> on_message) const noexcept;
   // Calls `on_message` with each message, until the Subscription is closed. `on_end` is called if
   // no more messages will come: the consumer does not exist or was deleted, or the client is closed.
   // The server sends messages before the callback is ready for them. To lose none, end with
@@ -366,10 +366,10 @@ class PIPIT_API JetStream {
   // Do not use Subscription::close_after() here.
   Result<Subscription> consume(std::string_view stream, std::string_view consumer,
                                Callback<void(const MessageView&)> on_message,
-                               Callback<void(const Error&)> on_end = nullptr) noexcept;
+                               Callback<void(const Error&)> on_end = nullptr) const noexcept;
   Result<Subscription> consume(std::string_view stream, std::string_view consumer,
                                ConsumeOptions options,
-                               Callback<void(const MessageView&)> on_message) noexcept;
+                               Callback<void(const MessageView&)> on_message) const noexcept;
   // consume() for long jobs. `on_job` does not run on the client's home, so it may block and make calls
   // that wait. It ends the job by ack(), nak() or term(). If it throws before that, the job gets a nak(). The
   // exception is reported: in the server's log, or over a socket to ConnectOptions::on_error.
@@ -380,56 +380,57 @@ class PIPIT_API JetStream {
   // that was waiting already may still take effect, as after a timeout.
   // Client::close() does not wait for jobs, and they can acknowledge nothing after it. Errc::io: the system
   // has no threads. The worker's threads take the signal mask of the caller, so call it on a thread of the
-  // program if jobs start processes.
+  // program if jobs start processes. A thread that exits inside a job ends the worker, and the job gets a nak().
   Result<Subscription> work(std::string_view stream, std::string_view consumer, WorkOptions options,
-                            Callback<void(const MessageView&)> on_job) noexcept;
+                            Callback<void(const MessageView&)> on_job) const noexcept;
   // Calls `on_message` with the messages of a stream, in order and once each, and then with new ones. They
   // need no acknowledgement; delivery() returns their sequences. The reader has a consumer of its own, and
   // survives its loss. It begins and ends as KeyValue::watch() does.
   Result<Subscription> read_ordered(std::string_view stream, ReadOptions options,
-                                    Callback<void(const MessageView&)> on_message) noexcept;
+                                    Callback<void(const MessageView&)> on_message) const noexcept;
   Result<void> read_ordered(std::string_view stream, ReadOptions options,
                             Callback<void(const MessageView&)> on_message,
-                            OnResult<Subscription> on_begun) noexcept;
+                            OnResult<Subscription> on_begun) const noexcept;
 
   // In a callback of a client over a socket, the next six calls write to the socket before they return.
   // Acknowledges a message that a consumer delivered. Returns before the acknowledgement is on the
   // disk, so after a power cut the message may be delivered again.
-  Result<void> ack(const MessageView& message) noexcept;
+  Result<void> ack(const MessageView& message) const noexcept;
   // Acknowledges a message, and returns when the acknowledgement is stored: the message will not be
   // delivered again. Errc::not_found: the consumer was deleted.
-  Result<void> ack_and_wait(const MessageView& message) noexcept;
-  Result<void> ack_and_wait(const MessageView& message, OnResult<void> on_stored) noexcept;
+  Result<void> ack_and_wait(const MessageView& message) const noexcept;
+  Result<void> ack_and_wait(const MessageView& message, OnResult<void> on_stored) const noexcept;
   // Requests that the message is delivered again, after `delay`.
-  Result<void> nak(const MessageView& message, std::chrono::nanoseconds delay = {}) noexcept;
+  Result<void> nak(const MessageView& message, std::chrono::nanoseconds delay = {}) const noexcept;
   // Returns a message on which no work has begun. It is delivered again at once. On Pipit this
   // delivery does not count towards ConsumerConfig::max_deliver; on nats-server it does.
-  Result<void> give_back(const MessageView& message) noexcept;
+  Result<void> give_back(const MessageView& message) const noexcept;
   // Tells the consumer that the work on the message continues. The time of ack_wait starts again.
-  Result<void> in_progress(const MessageView& message) noexcept;
+  Result<void> in_progress(const MessageView& message) const noexcept;
   // Terminates a message whose processing has failed, so that it is not redelivered.
-  Result<void> term(const MessageView& message, std::string_view reason = {}) noexcept;
+  Result<void> term(const MessageView& message, std::string_view reason = {}) const noexcept;
   // Returns where a message comes from. Errc::invalid_argument: it was not delivered by a consumer.
   static Result<DeliveryInfo> delivery(const MessageView& message) noexcept;
 
   // Reads a stored message by its sequence, or the last one of a subject. Errc::not_found: there is
   // none.
-  Result<StoredMessage> get_message(std::string_view stream, uint64_t seq) noexcept {
+  Result<StoredMessage> get_message(std::string_view stream, uint64_t seq) const noexcept {
     return message(stream, seq);
   }
   Result<void> get_message(std::string_view stream, uint64_t seq,
-                           OnResult<StoredMessage> on_message) noexcept {
+                           OnResult<StoredMessage> on_message) const noexcept {
     return message(stream, seq, std::move(on_message));
   }
-  Result<StoredMessage> message(std::string_view stream, uint64_t seq) noexcept;
+  Result<StoredMessage> message(std::string_view stream, uint64_t seq) const noexcept;
   Result<void> message(std::string_view stream, uint64_t seq,
-                       OnResult<StoredMessage> on_message) noexcept;
-  Result<StoredMessage> last_message(std::string_view stream, std::string_view subject) noexcept;
+                       OnResult<StoredMessage> on_message) const noexcept;
+  Result<StoredMessage> last_message(std::string_view stream,
+                                     std::string_view subject) const noexcept;
   Result<void> last_message(std::string_view stream, std::string_view subject,
-                            OnResult<StoredMessage> on_message) noexcept;
-  Result<void> delete_message(std::string_view stream, uint64_t seq) noexcept;
+                            OnResult<StoredMessage> on_message) const noexcept;
+  Result<void> delete_message(std::string_view stream, uint64_t seq) const noexcept;
   Result<void> delete_message(std::string_view stream, uint64_t seq,
-                              OnResult<void> on_deleted) noexcept;
+                              OnResult<void> on_deleted) const noexcept;
 
   // Parses the headers of a dead letter or a replayed job. Errc::invalid_argument: the message is
   // neither.
@@ -438,76 +439,80 @@ class PIPIT_API JetStream {
   // counts attempts from 1 again. An acknowledgement deletes the dead letter, and another failure
   // replaces it. nats-server does not answer this request.
   Result<Replayed> replay(std::string_view receiver, std::string_view stream,
-                          std::string_view consumer, const ReplayOptions& options = {}) noexcept;
+                          std::string_view consumer,
+                          const ReplayOptions& options = {}) const noexcept;
   Result<void> replay(std::string_view receiver, std::string_view stream, std::string_view consumer,
-                      const ReplayOptions& options, OnResult<Replayed> on_replayed) noexcept;
+                      const ReplayOptions& options, OnResult<Replayed> on_replayed) const noexcept;
 
   // -- Streams. Creating an existing stream again with the same settings succeeds.
 
-  Result<StreamInfo> create_stream(const StreamConfig& config) noexcept;
-  Result<void> create_stream(const StreamConfig& config, OnResult<StreamInfo> on_created) noexcept;
+  Result<StreamInfo> create_stream(const StreamConfig& config) const noexcept;
+  Result<void> create_stream(const StreamConfig& config,
+                             OnResult<StreamInfo> on_created) const noexcept;
   // Sets all fields of `config`, also to their defaults. Unless config.is_complete, it keeps other
   // settings. To do so it first requests them, so later calls may overtake it. A user who may not
   // request them replaces all settings.
-  Result<StreamInfo> update_stream(const StreamConfig& config) noexcept;
-  Result<void> update_stream(const StreamConfig& config, OnResult<StreamInfo> on_updated) noexcept;
+  Result<StreamInfo> update_stream(const StreamConfig& config) const noexcept;
+  Result<void> update_stream(const StreamConfig& config,
+                             OnResult<StreamInfo> on_updated) const noexcept;
   // Updates the stream if it exists, otherwise creates it.
-  Result<StreamInfo> create_or_update_stream(const StreamConfig& config) noexcept;
+  Result<StreamInfo> create_or_update_stream(const StreamConfig& config) const noexcept;
   Result<void> create_or_update_stream(const StreamConfig& config,
-                                       OnResult<StreamInfo> on_done) noexcept;
+                                       OnResult<StreamInfo> on_done) const noexcept;
   // Returns the settings and the state of a stream.
-  Result<StreamInfo> stream_info(std::string_view name) noexcept { return stream(name); }
-  Result<void> stream_info(std::string_view name, OnResult<StreamInfo> on_info) noexcept {
+  Result<StreamInfo> stream_info(std::string_view name) const noexcept { return stream(name); }
+  Result<void> stream_info(std::string_view name, OnResult<StreamInfo> on_info) const noexcept {
     return stream(name, std::move(on_info));
   }
-  Result<StreamInfo> stream(std::string_view name) noexcept;
-  Result<void> stream(std::string_view name, OnResult<StreamInfo> on_info) noexcept;
+  Result<StreamInfo> stream(std::string_view name) const noexcept;
+  Result<void> stream(std::string_view name, OnResult<StreamInfo> on_info) const noexcept;
   // Lists the streams that store `subject`, which may have wildcards. Empty: all streams.
-  Result<std::vector<StreamInfo>> streams(std::string_view subject = {}) noexcept;
+  Result<std::vector<StreamInfo>> streams(std::string_view subject = {}) const noexcept;
   Result<void> streams(std::string_view subject,
-                       OnResult<std::vector<StreamInfo>> on_list) noexcept;
-  Result<void> delete_stream(std::string_view name) noexcept;
-  Result<void> delete_stream(std::string_view name, OnResult<void> on_deleted) noexcept;
+                       OnResult<std::vector<StreamInfo>> on_list) const noexcept;
+  Result<void> delete_stream(std::string_view name) const noexcept;
+  Result<void> delete_stream(std::string_view name, OnResult<void> on_deleted) const noexcept;
   // Removes messages, and returns their number.
-  Result<uint64_t> purge(std::string_view stream, const PurgeOptions& options = {}) noexcept;
+  Result<uint64_t> purge(std::string_view stream, const PurgeOptions& options = {}) const noexcept;
   Result<void> purge(std::string_view stream, const PurgeOptions& options,
-                     OnResult<uint64_t> on_purged) noexcept;
+                     OnResult<uint64_t> on_purged) const noexcept;
 
   // -- Consumers
 
   Result<ConsumerInfo> create_consumer(std::string_view stream,
-                                       const ConsumerConfig& config) noexcept;
+                                       const ConsumerConfig& config) const noexcept;
   Result<void> create_consumer(std::string_view stream, const ConsumerConfig& config,
-                               OnResult<ConsumerInfo> on_created) noexcept;
+                               OnResult<ConsumerInfo> on_created) const noexcept;
   // Keeps other settings, as update_stream() does.
   Result<ConsumerInfo> update_consumer(std::string_view stream,
-                                       const ConsumerConfig& config) noexcept;
+                                       const ConsumerConfig& config) const noexcept;
   Result<void> update_consumer(std::string_view stream, const ConsumerConfig& config,
-                               OnResult<ConsumerInfo> on_updated) noexcept;
+                               OnResult<ConsumerInfo> on_updated) const noexcept;
   // Returns the settings and the state of a consumer.
-  Result<ConsumerInfo> consumer_info(std::string_view stream, std::string_view name) noexcept {
+  Result<ConsumerInfo> consumer_info(std::string_view stream,
+                                     std::string_view name) const noexcept {
     return consumer(stream, name);
   }
   Result<void> consumer_info(std::string_view stream, std::string_view name,
-                             OnResult<ConsumerInfo> on_info) noexcept {
+                             OnResult<ConsumerInfo> on_info) const noexcept {
     return consumer(stream, name, std::move(on_info));
   }
-  Result<ConsumerInfo> consumer(std::string_view stream, std::string_view name) noexcept;
+  Result<ConsumerInfo> consumer(std::string_view stream, std::string_view name) const noexcept;
   Result<void> consumer(std::string_view stream, std::string_view name,
-                        OnResult<ConsumerInfo> on_info) noexcept;
-  Result<std::vector<ConsumerInfo>> consumers(std::string_view stream) noexcept;
+                        OnResult<ConsumerInfo> on_info) const noexcept;
+  Result<std::vector<ConsumerInfo>> consumers(std::string_view stream) const noexcept;
   Result<void> consumers(std::string_view stream,
-                         OnResult<std::vector<ConsumerInfo>> on_list) noexcept;
-  Result<void> delete_consumer(std::string_view stream, std::string_view name) noexcept;
+                         OnResult<std::vector<ConsumerInfo>> on_list) const noexcept;
+  Result<void> delete_consumer(std::string_view stream, std::string_view name) const noexcept;
   Result<void> delete_consumer(std::string_view stream, std::string_view name,
-                               OnResult<void> on_deleted) noexcept;
+                               OnResult<void> on_deleted) const noexcept;
 
   // Sends any request of the JetStream API, and returns the JSON of its response. `api` is the subject
   // after "$JS.API.", such as "CONSUMER.PAUSE.ORDERS.worker"; the domain or API prefix applies. An error
   // response becomes an Error. Pull requests and direct gets are rejected, because they return messages.
-  Result<std::string> request(std::string_view api, std::string_view json = {}) noexcept;
+  Result<std::string> request(std::string_view api, std::string_view json = {}) const noexcept;
   Result<void> request(std::string_view api, std::string_view json,
-                       OnResult<std::string> on_response) noexcept;
+                       OnResult<std::string> on_response) const noexcept;
 
  private:
   friend class KeyValue;

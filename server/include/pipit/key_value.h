@@ -89,69 +89,74 @@ class PIPIT_API KeyValue {
 
   // -- Buckets. Creating an existing bucket again with the same settings succeeds.
 
-  static Result<KeyValue> create_bucket(JetStream& js, const BucketConfig& config) noexcept;
-  static Result<void> create_bucket(JetStream& js, const BucketConfig& config,
+  static Result<KeyValue> create_bucket(const JetStream& js, const BucketConfig& config) noexcept;
+  static Result<void> create_bucket(const JetStream& js, const BucketConfig& config,
                                     OnResult<KeyValue> on_created) noexcept;
   // Updates the bucket if it exists, otherwise creates it. Settings without a field in `config` are kept.
-  static Result<KeyValue> create_or_update_bucket(JetStream& js,
+  static Result<KeyValue> create_or_update_bucket(const JetStream& js,
                                                   const BucketConfig& config) noexcept;
-  static Result<void> create_or_update_bucket(JetStream& js, const BucketConfig& config,
+  static Result<void> create_or_update_bucket(const JetStream& js, const BucketConfig& config,
                                               OnResult<KeyValue> on_done) noexcept;
   // Errc::not_found: the bucket does not exist.
-  static Result<KeyValue> open(JetStream& js, std::string_view bucket) noexcept;
-  static Result<void> open(JetStream& js, std::string_view bucket,
+  static Result<KeyValue> open(const JetStream& js, std::string_view bucket) noexcept;
+  static Result<void> open(const JetStream& js, std::string_view bucket,
                            OnResult<KeyValue> on_open) noexcept;
-  static Result<void> delete_bucket(JetStream& js, std::string_view bucket) noexcept;
-  static Result<void> delete_bucket(JetStream& js, std::string_view bucket,
+  static Result<void> delete_bucket(const JetStream& js, std::string_view bucket) noexcept;
+  static Result<void> delete_bucket(const JetStream& js, std::string_view bucket,
                                     OnResult<void> on_deleted) noexcept;
-  static Result<std::vector<std::string>> buckets(JetStream& js) noexcept;
-  static Result<void> buckets(JetStream& js, OnResult<std::vector<std::string>> on_names) noexcept;
-  Result<BucketInfo> info() noexcept;
-  Result<void> info(OnResult<BucketInfo> on_info) noexcept;
+  static Result<std::vector<std::string>> buckets(const JetStream& js) noexcept;
+  static Result<void> buckets(const JetStream& js,
+                              OnResult<std::vector<std::string>> on_names) noexcept;
+  Result<BucketInfo> info() const noexcept;
+  Result<void> info(OnResult<BucketInfo> on_info) const noexcept;
 
   // -- Keys
 
   // Errc::not_found: the key has no value.
-  Result<KeyValueEntry> get(std::string_view key) noexcept;
-  Result<void> get(std::string_view key, OnResult<KeyValueEntry> on_value) noexcept;
+  Result<KeyValueEntry> get(std::string_view key) const noexcept;
+  Result<void> get(std::string_view key, OnResult<KeyValueEntry> on_value) const noexcept;
   // Returns the entry with this revision, which may be a deletion.
-  Result<KeyValueEntry> get(std::string_view key, uint64_t revision) noexcept;
+  Result<KeyValueEntry> get(std::string_view key, uint64_t revision) const noexcept;
   Result<void> get(std::string_view key, uint64_t revision,
-                   OnResult<KeyValueEntry> on_entry) noexcept;
+                   OnResult<KeyValueEntry> on_entry) const noexcept;
 
   // The following calls return the new revision.
-  Result<uint64_t> put(std::string_view key, std::string_view value) noexcept;
+  Result<uint64_t> put(std::string_view key, std::string_view value) const noexcept;
   Result<void> put(std::string_view key, std::string_view value,
-                   OnResult<uint64_t> on_done) noexcept;
+                   OnResult<uint64_t> on_done) const noexcept;
   // Stores a value only if the key has none; otherwise Errc::conflict. The value expires after
   // `ttl`, which needs BucketConfig::marker_ttl; 0: never.
   Result<uint64_t> create(std::string_view key, std::string_view value,
-                          std::chrono::seconds ttl = {}) noexcept;
+                          std::chrono::seconds ttl = {}) const noexcept;
   Result<void> create(std::string_view key, std::string_view value, std::chrono::seconds ttl,
-                      OnResult<uint64_t> on_done) noexcept;
+                      OnResult<uint64_t> on_done) const noexcept;
   // Stores a value only if `revision` is still the last one of the key; otherwise Errc::conflict.
-  Result<uint64_t> update(std::string_view key, std::string_view value, uint64_t revision) noexcept;
+  Result<uint64_t> update(std::string_view key, std::string_view value,
+                          uint64_t revision) const noexcept;
   Result<void> update(std::string_view key, std::string_view value, uint64_t revision,
-                      OnResult<uint64_t> on_done) noexcept;
+                      OnResult<uint64_t> on_done) const noexcept;
   // Deletes the key and keeps its earlier values. If `revision` is not 0, it has to be the last one
   // of the key, as in update().
-  Result<uint64_t> erase(std::string_view key, uint64_t revision = 0) noexcept;
-  Result<void> erase(std::string_view key, uint64_t revision, OnResult<uint64_t> on_done) noexcept;
+  Result<uint64_t> erase(std::string_view key, uint64_t revision = 0) const noexcept;
+  Result<void> erase(std::string_view key, uint64_t revision,
+                     OnResult<uint64_t> on_done) const noexcept;
   // Deletes the key and its earlier values.
-  Result<uint64_t> purge(std::string_view key, uint64_t revision = 0) noexcept;
-  Result<void> purge(std::string_view key, uint64_t revision, OnResult<uint64_t> on_done) noexcept;
+  Result<uint64_t> purge(std::string_view key, uint64_t revision = 0) const noexcept;
+  Result<void> purge(std::string_view key, uint64_t revision,
+                     OnResult<uint64_t> on_done) const noexcept;
 
   // Lists the keys that have a value. `pattern` may have wildcards. A key that exists during the whole
   // call is listed once, even if it is overwritten meanwhile.
-  Result<std::vector<std::string>> keys(std::string_view pattern = ">") noexcept;
-  Result<void> keys(std::string_view pattern, OnResult<std::vector<std::string>> on_keys) noexcept;
-  Result<void> keys(OnResult<std::vector<std::string>> on_keys) noexcept {
+  Result<std::vector<std::string>> keys(std::string_view pattern = ">") const noexcept;
+  Result<void> keys(std::string_view pattern,
+                    OnResult<std::vector<std::string>> on_keys) const noexcept;
+  Result<void> keys(OnResult<std::vector<std::string>> on_keys) const noexcept {
     return keys(">", std::move(on_keys));
   }
   // Returns all values that are kept of the key, the oldest first.
-  Result<std::vector<KeyValueEntry>> history(std::string_view key) noexcept;
+  Result<std::vector<KeyValueEntry>> history(std::string_view key) const noexcept;
   Result<void> history(std::string_view key,
-                       OnResult<std::vector<KeyValueEntry>> on_entries) noexcept;
+                       OnResult<std::vector<KeyValueEntry>> on_entries) const noexcept;
   // Calls `on_entry` with the existing values, then with each change, in order and once each, until
   // the Subscription is closed. Returns when the watch has begun: later changes are reported after
   // on_current. In a callback and on the home thread of the client, watch() returns earlier, and
@@ -160,10 +165,10 @@ class PIPIT_API KeyValue {
   // A key that exists all the time is reported before on_current, even if it is overwritten meanwhile. The
   // watch survives the loss of its consumer. Deleting the bucket calls on_end, even if it is created again at once.
   Result<Subscription> watch(WatchOptions options,
-                             Callback<void(const KeyValueEntry&)> on_entry) noexcept;
+                             Callback<void(const KeyValueEntry&)> on_entry) const noexcept;
   // Passes the Subscription to `on_begun` when the watch has begun, before the first entry.
   Result<void> watch(WatchOptions options, Callback<void(const KeyValueEntry&)> on_entry,
-                     OnResult<Subscription> on_begun) noexcept;
+                     OnResult<Subscription> on_begun) const noexcept;
 
   const std::string& bucket() const noexcept { return names_->bucket; }
 
@@ -181,11 +186,11 @@ class PIPIT_API KeyValue {
   // Returns a callback that opens a stream as a bucket, and passes it to `then`.
   static JetStream::OnStream opening(const JetStream& js, OnBucket then);
   Result<void> read(std::string_view key, uint64_t revision, bool deleted_too, OnValue on_value,
-                    const char* where);
+                    const char* where) const;
   Result<void> write(std::string_view key, std::string_view value, const PublishOptions& options,
-                     OnRevision on_done, const char* where);
+                     OnRevision on_done, const char* where) const;
   Result<void> remove(std::string_view key, bool with_history, uint64_t revision,
-                      OnRevision on_done, const char* where);
+                      OnRevision on_done, const char* where) const;
 
   JetStream js_;
   std::shared_ptr<const Names> names_;

@@ -119,76 +119,78 @@ class PIPIT_API ObjectStore {
 
   // -- Stores. Creating an existing store again with the same settings succeeds.
 
-  static Result<ObjectStore> create_store(JetStream& js, const ObjectStoreConfig& config) noexcept;
-  static Result<void> create_store(JetStream& js, const ObjectStoreConfig& config,
+  static Result<ObjectStore> create_store(const JetStream& js,
+                                          const ObjectStoreConfig& config) noexcept;
+  static Result<void> create_store(const JetStream& js, const ObjectStoreConfig& config,
                                    OnResult<ObjectStore> on_created) noexcept;
   // Updates the store if it exists, otherwise creates it. Settings without a field in `config` are kept.
-  static Result<ObjectStore> create_or_update_store(JetStream& js,
+  static Result<ObjectStore> create_or_update_store(const JetStream& js,
                                                     const ObjectStoreConfig& config) noexcept;
-  static Result<void> create_or_update_store(JetStream& js, const ObjectStoreConfig& config,
+  static Result<void> create_or_update_store(const JetStream& js, const ObjectStoreConfig& config,
                                              OnResult<ObjectStore> on_done) noexcept;
   // Errc::not_found: the store does not exist.
-  static Result<ObjectStore> open(JetStream& js, std::string_view store) noexcept;
-  static Result<void> open(JetStream& js, std::string_view store,
+  static Result<ObjectStore> open(const JetStream& js, std::string_view store) noexcept;
+  static Result<void> open(const JetStream& js, std::string_view store,
                            OnResult<ObjectStore> on_open) noexcept;
-  static Result<void> delete_store(JetStream& js, std::string_view store) noexcept;
-  static Result<void> delete_store(JetStream& js, std::string_view store,
+  static Result<void> delete_store(const JetStream& js, std::string_view store) noexcept;
+  static Result<void> delete_store(const JetStream& js, std::string_view store,
                                    OnResult<void> on_deleted) noexcept;
-  static Result<std::vector<std::string>> stores(JetStream& js) noexcept;
-  static Result<void> stores(JetStream& js, OnResult<std::vector<std::string>> on_names) noexcept;
-  Result<ObjectStoreStatus> status() noexcept;
-  Result<void> status(OnResult<ObjectStoreStatus> on_status) noexcept;
+  static Result<std::vector<std::string>> stores(const JetStream& js) noexcept;
+  static Result<void> stores(const JetStream& js,
+                             OnResult<std::vector<std::string>> on_names) noexcept;
+  Result<ObjectStoreStatus> status() const noexcept;
+  Result<void> status(OnResult<ObjectStoreStatus> on_status) const noexcept;
 
   // -- Writing. A put replaces the object of that name when all chunks are stored, and then removes
   // the old chunks. Replacing and erasing need permission to purge the stream.
 
   Result<ObjectInfo> put(std::string_view name, std::string_view data,
-                         const PutOptions& options = {}) noexcept;
+                         const PutOptions& options = {}) const noexcept;
   Result<void> put(std::string_view name, std::string_view data, const PutOptions& options,
-                   OnResult<ObjectInfo> on_done) noexcept;
+                   OnResult<ObjectInfo> on_done) const noexcept;
   // Errc::io: `path` cannot be read, or is not a regular file.
   Result<ObjectInfo> put_file(std::string_view name, std::string_view path,
-                              const PutOptions& options = {}) noexcept;
+                              const PutOptions& options = {}) const noexcept;
   Result<void> put_file(std::string_view name, std::string_view path, const PutOptions& options,
-                        OnResult<ObjectInfo> on_done) noexcept;
+                        OnResult<ObjectInfo> on_done) const noexcept;
   Result<ObjectInfo> put_from(std::string_view name, Source source,
-                              const PutOptions& options = {}) noexcept;
+                              const PutOptions& options = {}) const noexcept;
   Result<void> put_from(std::string_view name, Source source, const PutOptions& options,
-                        OnResult<ObjectInfo> on_done) noexcept;
+                        OnResult<ObjectInfo> on_done) const noexcept;
   // Deletes an object, also from a full store. Errc::not_found: there is none.
-  Result<void> erase(std::string_view name) noexcept;
-  Result<void> erase(std::string_view name, OnResult<void> on_done) noexcept;
+  Result<void> erase(std::string_view name) const noexcept;
+  Result<void> erase(std::string_view name, OnResult<void> on_done) const noexcept;
 
   // -- Reading. A get follows links, and checks the size and the digest. Errc::not_found: there is
   // no such object, or it was deleted during the get. Errc::conflict: it was replaced during the
   // get. Neither happens once all chunks have arrived. Errc::io: it is damaged.
 
-  Result<std::string> get(std::string_view name) noexcept;
-  Result<void> get(std::string_view name, OnResult<std::string> on_data) noexcept;
+  Result<std::string> get(std::string_view name) const noexcept;
+  Result<void> get(std::string_view name, OnResult<std::string> on_data) const noexcept;
   // Writes a new file in the folder of `path`, and renames it to `path` when it is checked and on
   // the disk. So `path` never has only a part of the object.
   Result<ObjectInfo> get_file(std::string_view name, std::string_view path,
-                              const GetOptions& options = {}) noexcept;
+                              const GetOptions& options = {}) const noexcept;
   Result<void> get_file(std::string_view name, std::string_view path, const GetOptions& options,
-                        OnResult<ObjectInfo> on_done) noexcept;
+                        OnResult<ObjectInfo> on_done) const noexcept;
   // The digest is checked before the last piece. After an error, discard the earlier pieces.
   Result<ObjectInfo> get_to(std::string_view name, Sink sink,
-                            const GetOptions& options = {}) noexcept;
+                            const GetOptions& options = {}) const noexcept;
   Result<void> get_to(std::string_view name, Sink sink, const GetOptions& options,
-                      OnResult<ObjectInfo> on_done) noexcept;
+                      OnResult<ObjectInfo> on_done) const noexcept;
 
   // Describes an object or a link. Errc::not_found: there is none.
-  Result<ObjectInfo> info(std::string_view name) noexcept;
-  Result<void> info(std::string_view name, OnResult<ObjectInfo> on_info) noexcept;
+  Result<ObjectInfo> info(std::string_view name) const noexcept;
+  Result<void> info(std::string_view name, OnResult<ObjectInfo> on_info) const noexcept;
   // Describes all objects and links, in the order of their names.
-  Result<std::vector<ObjectInfo>> list() noexcept;
-  Result<void> list(OnResult<std::vector<ObjectInfo>> on_list) noexcept;
+  Result<std::vector<ObjectInfo>> list() const noexcept;
+  Result<void> list(OnResult<std::vector<ObjectInfo>> on_list) const noexcept;
   // Calls `on_change` with the existing objects, then with each put and deletion, until the
   // Subscription is closed. It begins and ends as KeyValue::watch() does.
   Result<Subscription> watch(ObjectWatchOptions options,
-                             Callback<void(const ObjectInfo&)> on_change) noexcept;
+                             Callback<void(const ObjectInfo&)> on_change) const noexcept;
   Result<void> watch(ObjectWatchOptions options, Callback<void(const ObjectInfo&)> on_change,
-                     OnResult<Subscription> on_begun) noexcept;
+                     OnResult<Subscription> on_begun) const noexcept;
 
   const std::string& store() const noexcept;
 
