@@ -7,6 +7,7 @@
 
 #include "server/client/client_home.h"
 #include "server/client/client_link.h"
+#include "server/client/priority_scope.h"
 
 namespace pipit {
 namespace {
@@ -23,13 +24,20 @@ bool is_drained_with_client(const SubscriptionState& state) {
 
 }  // namespace
 
-// The first flush lets the subscriptions get what this client has published before.
+// The first flush lets the subscriptions get what this client has published before. It overtakes the queued callbacks,
+// because new messages and jobs keep arriving until it ends.
 Result<void> ClientDrain::start(OnResult<void>::Function then) {
   then_ = std::move(then);
-  return link_.flush(time_until(deadline_), continuing(&ClientDrain::drain_subscriptions));
+  const PriorityScope priority(true);
+  return link_.flush(time_until(deadline_), continuing(&ClientDrain::unsubscribe));
 }
 
-void ClientDrain::drain_subscriptions() {
+void ClientDrain::unsubscribe() {
+  begin_drains();
+  flush_then(&ClientDrain::await_drains, &ClientDrain::unsubscribe);
+}
+
+void ClientDrain::begin_drains() {
   const auto then = [self = shared_from_this()](Result<void> drained) {
     self->on_drained(std::move(drained));
   };
@@ -37,6 +45,10 @@ void ClientDrain::drain_subscriptions() {
     for (const auto& state : link_.client->live_subscriptions())
       if (is_drained_with_client(*state) && link_.drain(state, time_until(deadline_), then).ok())
         ++draining_;
+}
+
+void ClientDrain::await_drains() {
+  begin_drains();  // the queued callbacks may have subscribed
   on_drained({});
 }
 
@@ -73,16 +85,17 @@ Result<void> ClientDrain::outcome(Result<void> last) const {
 
 OnResult<void>::Function ClientDrain::continuing(Step next) {
   return [self = shared_from_this(), next](Result<void> flushed) {
+    const PriorityScope priority(false);
     if (!flushed.ok()) return self->finish(std::move(flushed));
     (*self.*next)();
   };
 }
 
-void ClientDrain::flush_then(Step next) {
+void ClientDrain::flush_then(Step next, Step if_full) {
   auto begun = link_.flush(time_until(deadline_), continuing(next));
   if (begun.ok()) return;
   // Handlers may have filled the outgoing queue, and the home cannot wait for room.
-  if (begun.error().code == Errc::slow_consumer) return retry(&ClientDrain::await_handlers);
+  if (begun.error().code == Errc::slow_consumer) return retry(if_full);
   finish(std::move(begun));
 }
 

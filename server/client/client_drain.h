@@ -1,5 +1,5 @@
-// ClientDrain: the steps of one Client::drain(). It flushes, drains the subscriptions, waits for the calls of their handlers, and
-// flushes again. If there are UnfinishedReads, it then waits for them, and flushes their answers.
+// ClientDrain: the steps of one Client::drain(). It waits for the server, unsubscribes, waits for the queued callbacks and the
+// calls of their handlers, and flushes. If there are UnfinishedReads, it then waits for them, and flushes their answers.
 //
 // The steps run on the client's home thread. The link's pending calls own this object.
 #pragma once
@@ -29,7 +29,9 @@ class ClientDrain : public std::enable_shared_from_this<ClientDrain> {
  private:
   using Step = void (ClientDrain::*)();
 
-  void drain_subscriptions();
+  void unsubscribe();
+  void begin_drains();
+  void await_drains();
   void on_drained(Result<void> drained);
   void await_handlers();
   void await_readers();
@@ -37,7 +39,8 @@ class ClientDrain : public std::enable_shared_from_this<ClientDrain> {
   void finish(Result<void> result);
   // The completion callback of a flush that `next` follows.
   OnResult<void>::Function continuing(Step next);
-  void flush_then(Step next);
+  // Repeats the step `if_full` while the outgoing queue has no room for the flush.
+  void flush_then(Step next, Step if_full = &ClientDrain::await_handlers);
   // Repeats `step` after a moment, or ends the drain at its deadline.
   void retry(Step step);
 
@@ -45,7 +48,7 @@ class ClientDrain : public std::enable_shared_from_this<ClientDrain> {
   const std::chrono::steady_clock::time_point deadline_;
   const std::thread::id caller_ = std::this_thread::get_id();
   OnResult<void>::Function then_;
-  size_t draining_ = 1;  // subscriptions, plus one while their drains are started
+  size_t draining_ = 1;  // subscriptions, plus one until await_drains()
   Result<void> drained_;
   std::atomic<bool> awaits_only_readers_{false};
 };

@@ -166,7 +166,7 @@ void ClientHome::run_command(Command& command) {
   Command::Other* const other = command.other.get();
   if (other == nullptr) return send_command(command);
   if (other->subscribe != nullptr) return subscribe(other->subscribe);
-  if (other->fence != nullptr) return add_fence(std::move(other->fence), 0);
+  if (other->fence != nullptr) return add_fence(std::move(other->fence), 0, false);
   if (other->api_request != 0) return send_to_api(command, other->api_request);
   RequestOrder& order = *other->request;
   switch (order.kind) {
@@ -175,7 +175,7 @@ void ClientHome::run_command(Command& command) {
     case RequestOrder::Kind::timer:
       return call_later(std::move(order));
     case RequestOrder::Kind::flush:
-      add_fence(nullptr, order.number);
+      add_fence(nullptr, order.number, order.has_priority());
       return call_later(std::move(order));
     case RequestOrder::Kind::drain:
       begin_drain(*other->drain, std::move(order));

@@ -70,8 +70,8 @@ class ClientHome {
   virtual void send_copy(const Outgoing& out) = 0;
   virtual void send_command(Command& command) = 0;
   // Starts a flush(), which finish_fence() completes. `done` receives the result for a blocked
-  // thread; if it is null, the pending call `number` does.
-  virtual void add_fence(std::shared_ptr<FenceEnd> done, uint64_t number) = 0;
+  // thread; if it is null, the pending call `number` does. With `has_priority` it waits only for the server.
+  virtual void add_fence(std::shared_ptr<FenceEnd> done, uint64_t number, bool has_priority) = 0;
   // Returns the message with this reply subject, which no callback has received, to its consumer.
   virtual void give_back(std::string_view reply) = 0;
   // Schedules a turn for this client. A socket client runs in every turn anyway.

@@ -115,7 +115,7 @@ class InprocClient final : public Endpoint, public ClientHome {
   // ClientHome
   void send_copy(const Outgoing& out) override;
   void send_command(Command& command) override;
-  void add_fence(std::shared_ptr<FenceEnd> done, uint64_t number) override;
+  void add_fence(std::shared_ptr<FenceEnd> done, uint64_t number, bool has_priority) override;
   void give_back(std::string_view reply) override;
   void make_due() override;
   void before_callbacks() override;

@@ -121,10 +121,13 @@ void InprocClient::on_resumed() {
   if (run_commands()) make_due();
 }
 
-void InprocClient::add_fence(std::shared_ptr<FenceEnd> done, uint64_t number) {
+void InprocClient::add_fence(std::shared_ptr<FenceEnd> done, uint64_t number, bool has_priority) {
   const uint64_t late = late_ == nullptr || late_->empty() ? 0 : late_->last_number();
-  fences_.push_back({inbox_.pushed(), priority_inbox_.pushed(), api_window_.pushed(), late,
-                     std::move(done), number});
+  if (has_priority)
+    fences_.push_front({0, 0, api_window_.pushed(), 0, std::move(done), number});
+  else
+    fences_.push_back({inbox_.pushed(), priority_inbox_.pushed(), api_window_.pushed(), late,
+                       std::move(done), number});
   reactor_.mark_dirty(*this);
 }
 

@@ -1,8 +1,8 @@
 // PriorityScope marks the requests, timers and subscriptions that this thread starts as priority work.
 //
 // Priority work runs no callback of the program, so it may overtake queued callbacks: the steps of a blocking call, filling a
-// synchronous subscription, and taking the jobs of a worker. The home runs each step in such a scope, so that the next step
-// inherits the mark. A step that does call the program has to clear the mark first.
+// synchronous subscription, taking the jobs of a worker, and the first flush of a drain. The home runs each step in such a
+// scope, so that the next step inherits the mark. A step that does call the program has to clear the mark first.
 #pragma once
 #include <utility>
 

@@ -140,7 +140,8 @@ class Program {
     host_.call([&] { return js_.create_consumer("JOBS", {.name = "worker"}); });
     std::array steps{&Program::burst,          &Program::large_messages, &Program::exchange,
                      &Program::requests,       &Program::jobs,           &Program::drain,
-                     &Program::slow_callbacks, &Program::synchronous,    &Program::busy_client};
+                     &Program::slow_callbacks, &Program::synchronous,    &Program::busy_client,
+                     &Program::rolling_restart};
     for (size_t left = steps.size(); left > 0; --left) {
       std::swap(steps.at(left - 1), steps.at(between(0, left - 1)));
       (this->*steps.at(left - 1))();
@@ -310,6 +311,81 @@ class Program {
     CHECK(host_.until([&] { return answers.count >= asked - 1; }));
     CHECK(slow.misplaced + answers.misplaced == 0);
     CHECK(host_.until([&] { return jobs_left() == 0; }));
+  }
+
+  // One of several queue members and workers drains under a steady publisher. Its callbacks stay slow until it has left the
+  // group, which therefore has to happen while they are still queued.
+  void rolling_restart() {
+    INFO("a rolling restart");
+    constexpr size_t kBacklog = 400;
+    struct Member {
+      std::atomic<size_t> orders{0}, jobs{0};
+      std::atomic<bool> is_slow{false};
+      std::unique_ptr<Client> client;
+      Subscription subscription, worker;
+    };
+    std::atomic<size_t> orders_done{0}, jobs_done{0}, own_messages{0}, completions{0};
+    std::vector<Member> members(between(2, 4));
+    const WorkOptions options{.concurrency = between(1, 3)};
+    const bool flushes_first = by_chance();
+    const auto join = [&](Member& member) {
+      member.subscription =
+          must(member.client->subscribe("orders", "group", [&](const MessageView&) {
+            if (member.is_slow) std::this_thread::sleep_for(std::chrono::milliseconds(20));
+            ++member.orders;
+            ++orders_done;
+          }));
+      flush(*member.client);
+    };
+    for (Member& member : members) {
+      member.client = host_.client([](const Error& error) { FAIL_CHECK(error.text); });
+      JetStream js(*member.client, kHostPatience);
+      member.worker = must(js.work("JOBS", "worker", options, [&, js](const MessageView& job) {
+        CHECK(JetStream::delivery(job)->attempt == 1);
+        CHECK(js.ack(job).ok());
+        ++member.jobs;
+        ++jobs_done;
+      }));
+    }
+    Member& leaving = members.front();
+    const Subscription own =
+        must(leaving.client->subscribe("own", [&](const MessageView&) { ++own_messages; }));
+    SyncSubscription probe = must(leaving.client->subscribe_sync("probe"));
+    join(leaving);
+    leaving.is_slow = true;
+    size_t orders = 0, jobs = 0;
+    for (; orders < kBacklog; ++orders) must(owner_->publish("orders", ""));
+    flush(*owner_);
+    for (size_t n = 1; n < members.size(); ++n) join(members[n]);
+
+    std::atomic<bool> publishes{true};
+    std::thread publisher([&] {
+      for (; publishes; ++jobs) {
+        for (int n = 0; n < 5; ++n, ++orders) CHECK(owner_->publish("orders", "").ok());
+        CHECK(js_.publish("JOBS", "").ok());
+      }
+    });
+    CHECK(host_.until([&] { return jobs_done > 0; }));
+    const auto complete = [&](const Result<void>& result) {
+      CHECK(result.ok());
+      ++completions;
+    };
+    if (flushes_first) CHECK(leaving.client->flush(kHostPatience, complete).ok());
+    CHECK(leaving.client->publish("own", "").ok());
+    CHECK(leaving.client->drain(kHostPatience, complete).ok());
+    CHECK(host_.until([&] { return probe.next({}).error().code == Errc::closed; }));
+    CHECK(leaving.orders < kBacklog);
+    const size_t earlier_jobs = leaving.jobs;
+    leaving.is_slow = false;
+    CHECK(host_.until([&] { return completions == (flushes_first ? 2U : 1U); }));
+    publishes = false;
+    host_.beside([&] { publisher.join(); });
+    CHECK(leaving.jobs <= earlier_jobs + options.concurrency);
+    CHECK(own_messages == 1);
+    CHECK(host_.until(
+        [&] { return orders_done >= orders && jobs_done >= jobs && jobs_left() == 0; }));
+    CHECK(orders_done == orders);
+    CHECK(jobs_done == jobs);
   }
 
   // Two clients with full inboxes publish to each other in their callbacks.

@@ -75,6 +75,7 @@ class RemoteClient final : public ClientHome, private ServerConnection::Events {
   struct Fence {
     std::shared_ptr<FenceEnd> done;
     uint64_t number, requests;
+    bool has_priority;  // it ends at `pong`
     uint64_t pong = 0;  // 0: no PING yet
     std::optional<uint64_t> messages = {};
   };
@@ -84,7 +85,7 @@ class RemoteClient final : public ClientHome, private ServerConnection::Events {
   // ClientHome
   void send_copy(const Outgoing& out) override;
   void send_command(Command& command) override;
-  void add_fence(std::shared_ptr<FenceEnd> done, uint64_t number) override;
+  void add_fence(std::shared_ptr<FenceEnd> done, uint64_t number, bool has_priority) override;
   void give_back(std::string_view reply) override;
   bool is_closing() const override { return closing_; }
   int64_t now_ns() const override { return now_ns_; }

@@ -263,19 +263,21 @@ void RemoteClient::on_pong() {
     if (fence.messages) continue;
     if (fence.pong == 0 || fence.pong > connection_->pongs()) break;
     fence.messages = inbox_.pushed();
+    // It stays in the list, where finishing it again has no effect.
+    if (fence.has_priority) finish_fence(fence.done.get(), fence.number, Errc::ok);
   }
   release_endings(connection_->pongs());
 }
 
 Result<void> RemoteClient::flush_at_home(const char* where) { return link_->may_wait(where); }
 
-void RemoteClient::add_fence(std::shared_ptr<FenceEnd> done, uint64_t number) {
+void RemoteClient::add_fence(std::shared_ptr<FenceEnd> done, uint64_t number, bool has_priority) {
   // Removes flushes that have timed out, which would otherwise accumulate during a long outage.
   const auto is_given_up = [this](const Fence& fence) {
     return fence.done != nullptr ? fence.done.use_count() == 1 : !is_pending(fence.number);
   };
   while (!fences_.empty() && is_given_up(fences_.front())) fences_.pop_front();
-  fences_.push_back({std::move(done), number, api_window_.pushed()});
+  fences_.push_back({std::move(done), number, api_window_.pushed(), has_priority});
 }
 
 void RemoteClient::advance_fences() {
