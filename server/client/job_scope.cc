@@ -2,6 +2,7 @@
 
 #include <algorithm>
 #include <exception>
+#include <functional>
 #include <memory>
 #include <mutex>
 #include <optional>
@@ -35,14 +36,18 @@ bool JobWaits::is_blocked(std::thread::id thread) const {
   return std::ranges::find(blocked_, thread) != blocked_.end();
 }
 
-std::optional<std::string> call_job(const Client::OnMessage& on_job, const MessageView& job) {
+std::optional<std::string> call_job(const Client::OnMessage& on_job, const MessageView& job,
+                                    const std::function<void()>& on_exit) {
   try {
     on_job(job);
     return std::nullopt;
   } catch (const std::exception& thrown) {
     return thrown.what();
   } catch (...) {
-    if (std::current_exception() == nullptr) throw;  // pthread_exit(): see thread_exit.h
+    if (std::current_exception() == nullptr) {  // pthread_exit(): see thread_exit.h
+      on_exit();
+      throw;
+    }
     return "an exception that does not derive from std::exception";
   }
 }

@@ -3,6 +3,7 @@
 // A thread that waits for jobs may be the one that runs their server. It runs nothing meanwhile, so a job that waited for that
 // server would wait for its whole timeout. JobWaits makes these calls fail at once.
 #pragma once
+#include <functional>
 #include <memory>
 #include <mutex>
 #include <optional>
@@ -60,7 +61,9 @@ class JobScope {
   const JobScope* const outer_;
 };
 
-// Returns the text of the exception that `on_job` has thrown, if any.
-std::optional<std::string> call_job(const Client::OnMessage& on_job, const MessageView& job);
+// Returns the text of the exception that `on_job` has thrown, if any. If the thread exits inside `on_job`, it calls `on_exit`
+// and does not return.
+std::optional<std::string> call_job(const Client::OnMessage& on_job, const MessageView& job,
+                                    const std::function<void()>& on_exit);
 
 }  // namespace pipit

@@ -77,7 +77,10 @@ class JobRunner : public std::enable_shared_from_this<JobRunner> {
   // Works on jobs until none waits or, for a thread of its own, until stop().
   void run(bool is_own_thread);
   void run_job(const Message& job);
-  void stop();
+  // The thread of this running job is exiting. That ends the worker, which would otherwise take jobs that no thread runs.
+  void abandon(const Message& job);
+  // `why`: a string literal, which is reported unless the program has closed the worker.
+  void stop(const char* why);
   void call_settle();
   // Does nothing if the job was answered.
   void answer(std::string_view reply, std::string_view word) const;
@@ -98,8 +101,8 @@ class JobRunner : public std::enable_shared_from_this<JobRunner> {
   std::condition_variable has_job_, is_idle_;
   std::list<Message> waiting_, running_;
   std::vector<std::thread> threads_;
-  size_t tasks_ = 0;  // passed to the executor, and not finished yet
-  bool stopped_ = false;
+  size_t tasks_ = 0;                   // passed to the executor, and not finished yet
+  const char* stop_reason_ = nullptr;  // null until stop()
 };
 
 Result<void> JobRunner::start_threads() {
@@ -136,13 +139,13 @@ Consumption::Order JobRunner::order(const JsApi& api) {
 size_t JobRunner::room() {
   const std::lock_guard lock(mutex_);
   const size_t taken = waiting_.size() + running_.size();
-  return stopped_ ? 0 : options_.concurrency - std::min(taken, options_.concurrency);
+  return stop_reason_ != nullptr ? 0 : options_.concurrency - std::min(taken, options_.concurrency);
 }
 
 void JobRunner::take(const MessageView& job) {
   link_.lock()->jobs.add(job.reply);
   std::unique_lock lock(mutex_);
-  if (stopped_) {
+  if (stop_reason_ != nullptr) {
     lock.unlock();
     return answer(job.reply, js::kUnseenNak);
   }
@@ -158,7 +161,7 @@ void JobRunner::take(const MessageView& job) {
   const auto self = shared_from_this();
   const std::shared_ptr<bool> has_run(new bool(false), [self](const bool* flag) {
     const std::unique_ptr<const bool> own(flag);
-    if (!*own) self->stop();
+    if (!*own) self->stop("the executor has dropped a task");
   });
   const PriorityScope priority(false);
   options_.executor([self, has_run] {
@@ -169,7 +172,8 @@ void JobRunner::take(const MessageView& job) {
 void JobRunner::run(bool is_own_thread) {
   std::unique_lock lock(mutex_);
   for (;;) {
-    if (is_own_thread) has_job_.wait(lock, [this] { return stopped_ || !waiting_.empty(); });
+    if (is_own_thread)
+      has_job_.wait(lock, [this] { return stop_reason_ != nullptr || !waiting_.empty(); });
     if (waiting_.empty()) break;
     const auto job = waiting_.begin();
     running_.splice(running_.end(), waiting_, job);
@@ -195,7 +199,7 @@ void JobRunner::run_job(const Message& job) {
   if (link == nullptr || link->closed() || state == nullptr || state->closed.load())
     return answer(job->reply, js::kUnseenNak);
   const JobScope scope(*link, waits_);
-  const std::optional<std::string> thrown = call_job(on_job_, *job);
+  const std::optional<std::string> thrown = call_job(on_job_, *job, [&] { abandon(job); });
   if (!thrown) return void(link->jobs.remove(job->reply));
   const Error failure{Errc::io, 0, kWorkCall,
                       naming_subject("a job of " + name_ + " has thrown", *thrown)};
@@ -205,6 +209,16 @@ void JobRunner::run_job(const Message& job) {
   };
   (void)link->post(report, kWorkCall);
   answer(job->reply, "-NAK");
+}
+
+void JobRunner::abandon(const Message& job) {
+  stop("a thread has exited inside a job");
+  answer(job->reply, "-NAK");
+  std::unique_lock lock(mutex_);
+  running_.remove_if([&job](const Message& each) { return &each == &job; });
+  is_idle_.notify_all();
+  lock.unlock();
+  call_settle();
 }
 
 // If the client's queue is full, the next beat() calls it again.
@@ -224,7 +238,8 @@ void JobRunner::call_settle() {
 // Runs after a job has ended, as a callback of the subscription, and requests more jobs.
 void JobRunner::settle() {
   std::unique_lock lock(mutex_);
-  const bool is_idle = waiting_.empty() && running_.empty(), stopped = stopped_;
+  const bool is_idle = waiting_.empty() && running_.empty();
+  const char* const stop_reason = stop_reason_;
   lock.unlock();
   const auto link = link_.lock();
   const auto state = subscription_.lock();
@@ -232,7 +247,7 @@ void JobRunner::settle() {
     link->cancel_timer(std::exchange(timer_, 0));
     link->set_busy(*state, false);
   }
-  if (stopped) return end({Errc::closed, 0, kWorkCall, "the executor has dropped a task"}, true);
+  if (stop_reason != nullptr) return end({Errc::closed, 0, kWorkCall, stop_reason}, true);
   state->own.on_resumed();
 }
 
@@ -297,10 +312,10 @@ void JobRunner::answer(std::string_view reply, std::string_view word) const {
     (void)link->publish({.subject = reply, .bytes = word}, kWorkCall);
 }
 
-void JobRunner::stop() {
+void JobRunner::stop(const char* why) {
   std::list<Message> unstarted;
   std::unique_lock lock(mutex_);
-  stopped_ = true;
+  stop_reason_ = why;
   unstarted.swap(waiting_);
   lock.unlock();
   has_job_.notify_all();
@@ -309,7 +324,7 @@ void JobRunner::stop() {
 }
 
 bool JobRunner::close() {
-  stop();
+  stop("the worker is closed");
   const auto link = link_.lock();
   if (link == nullptr) return true;
   if (CallbackScope::here() || (link->here() && ReactorThread::Working::here())) return false;
