@@ -1,6 +1,7 @@
 // Shared by both halves of the C interface: handles, errors, contexts.
 #pragma once
 #include <algorithm>
+#include <atomic>
 #include <chrono>
 #include <cstring>
 #include <functional>
@@ -15,18 +16,24 @@
 #include "pipit/jetstream.h"
 #include "pipit/pipit.h"
 #include "pipit/server.h"
+#include "server/c_api/handles.h"
 #include "server/client/thread_exit.h"
 
+// The objects behind handles. A pointer that the program passes leads to one only through Pinned.
 struct pipit_server {
   std::unique_ptr<pipit::Server> server;
+  int loop_pid = 0;  // the process whose libuv loop runs it; 0: it has no such loop
 };
 struct pipit_client {
   std::shared_ptr<pipit::Client> client;
   std::string domain = {}, api_prefix = {};  // of JetStream; at most one is set
+  // Counts the open handles of `client`, which closes with the last one.
+  std::shared_ptr<std::atomic<size_t>> handles = std::make_shared<std::atomic<size_t>>(1);
 };
 struct pipit_sub {
   pipit::Subscription sub;
 };
+
 struct pipit_kept {
   pipit::Message message;
   pipit_msg msg;
@@ -51,7 +58,7 @@ inline pipit_msg msg_of(const MessageView& view) {
 inline std::chrono::milliseconds milliseconds(int64_t count) {
   return std::chrono::milliseconds(std::clamp<int64_t>(count, 0, int64_t{365} * 24 * 3600 * 1000));
 }
-inline JetStream streams_of(const pipit_client* client, int64_t timeout_ms = 5000) {
+inline JetStream streams_of(const Pinned<pipit_client>& client, int64_t timeout_ms = 5000) {
   const JetStream js(*client->client, milliseconds(timeout_ms));
   return client->api_prefix.empty() ? js.in_domain(client->domain)
                                     : js.with_api_prefix(client->api_prefix);
@@ -95,13 +102,13 @@ template <class T>
 CallbackCode code_of(const Result<T>& result) {
   return CallbackCode(result.ok() ? nullptr : &result.error());
 }
-inline constexpr const char* kNullHandle = "a handle is null";
 inline constexpr const char* kNullOut = "the output pointer is null";
 inline constexpr const char* kNullCallback = "the callback is null";
 inline constexpr const char* kBroken = "a string or list has a length, but its data is null";
 
 // Null, or what is wrong with the arguments of a call that takes a callback.
 const char* fault_of(const void* handle, bool has_callback, std::initializer_list<pipit_str> texts);
+const char* fault_of(const Pin& handle, bool has_callback, std::initializer_list<pipit_str> texts);
 
 // False: a pointer is null although there is something to read.
 bool read_metadata(const pipit_pair* pairs, size_t count, std::map<std::string, std::string>& out);

@@ -10,8 +10,8 @@ using namespace pipit::c;
 namespace {
 
 // Null, or what is wrong with a message to request with.
-const char* request_fault(const pipit_client* client, const pipit_msg* msg) {
-  if (client == nullptr) return kNullHandle;
+const char* request_fault(const Pinned<pipit_client>& client, const pipit_msg* msg) {
+  if (client == nullptr) return client.fault();
   if (msg == nullptr) return "the message is null";
   if (broken(*msg)) return kBroken;
   return msg->reply.len > 0 ? "`reply` must be empty, because the client chooses the inbox"
@@ -39,31 +39,34 @@ ClientOptions options_with(const pipit_error_hook* hook) {
               end_callback(hook->on_error, Context(hook->ctx, hook->release), "pipit_connect")};
 }
 
-int connect_then_as(const char* where, pipit_server* server, pipit_str account,
+int connect_then_as(const char* where, pipit_server* handle, pipit_str account,
                     const pipit_client_options* options, const pipit_error_hook* hook,
                     pipit_on_client on_done, const Context& context, pipit_error* err) {
+  const Pinned server(handle);
   ClientOptions wanted = options_with(hook);
   if (const char* fault = fault_of(server, on_done != nullptr, {}))
     return invalid(err, where, fault);
   if (!read_client_options(account, options, wanted)) return invalid(err, where, kBroken);
   server->server->connect(wanted, [on_done, context](Result<std::unique_ptr<Client>> client) {
     const auto code = code_of(client);
-    on_done(context.get(), code, code == 0 ? new pipit_client{std::move(client).value()} : nullptr);
+    on_done(context.get(), code,
+            code == 0 ? make_handle(pipit_client{std::move(client).value()}) : nullptr);
   });
   return 0;
 }
 
-int connect_as(const char* where, pipit_server* server, pipit_str account,
+int connect_as(const char* where, pipit_server* handle, pipit_str account,
                const pipit_client_options* options, const pipit_error_hook* hook,
                pipit_client** out, pipit_error* err) {
+  const Pinned server(handle);
   ClientOptions wanted = options_with(hook);
   if (out == nullptr) return invalid(err, where, kNullOut);
   *out = nullptr;
-  if (server == nullptr) return invalid(err, where, kNullHandle);
+  if (server == nullptr) return invalid(err, where, server.fault());
   if (!read_client_options(account, options, wanted)) return invalid(err, where, kBroken);
   auto client = server->server->connect(wanted);
   if (!client.ok()) return fail(err, where, client.error());
-  *out = new pipit_client{std::move(client).value()};
+  *out = make_handle(pipit_client{std::move(client).value()});
   return 0;
 }
 
@@ -85,38 +88,47 @@ int pipit_connect_with_on_error(pipit_server* server, pipit_str account,
   return connect_as(__func__, server, account, options, hook, out, err);
 }
 
-int pipit_client_in_domain(pipit_client* client, pipit_str domain, pipit_client** out,
+int pipit_client_in_domain(pipit_client* handle, pipit_str domain, pipit_client** out,
                            pipit_error* err) {
+  const Pinned client(handle);
   if (out == nullptr) return invalid(err, __func__, kNullOut);
   *out = nullptr;
   if (const char* fault = fault_of(client, true, {domain})) return invalid(err, __func__, fault);
-  *out = new pipit_client{client->client, std::string(view(domain))};
+  ++*client->handles;
+  *out = make_handle(pipit_client{client->client, std::string(view(domain)), {}, client->handles});
   return 0;
 }
 
-void pipit_client_close(pipit_client* client) { delete client; }
-int pipit_client_closed(const pipit_client* client) {
+void pipit_client_close(pipit_client* handle) {
+  const Pinned client(handle);
+  if (client.close() && --*client->handles == 0) client->client->close();
+}
+int pipit_client_closed(const pipit_client* handle) {
+  const Pinned client(handle);
   return client == nullptr || client->client->closed() ? 1 : 0;
 }
-uint64_t pipit_client_id(const pipit_client* client) {
+uint64_t pipit_client_id(const pipit_client* handle) {
+  const Pinned client(handle);
   return client == nullptr ? 0 : client->client->id();
 }
 
-int pipit_publish(pipit_client* client, pipit_str subject, pipit_str reply, pipit_str payload,
+int pipit_publish(pipit_client* handle, pipit_str subject, pipit_str reply, pipit_str payload,
                   pipit_error* err) {
-  if (client == nullptr) return invalid(err, __func__, kNullHandle);
+  const Pinned client(handle);
+  if (client == nullptr) return invalid(err, __func__, client.fault());
   if (broken(subject) || broken(reply) || broken(payload)) return invalid(err, __func__, kBroken);
   return answer(err, __func__, client->client->publish(view(subject), view(payload), view(reply)));
 }
 
-int pipit_publish_msg(pipit_client* client, const pipit_msg* msg, pipit_release release, void* ctx,
+int pipit_publish_msg(pipit_client* handle, const pipit_msg* msg, pipit_release release, void* ctx,
                       pipit_error* err) {
+  const Pinned client(handle);
   const bool owned = release != nullptr;
   const bool usable = msg != nullptr && !broken(*msg);
   // Destroyed with what is still in it: so it is released once, whatever comes of this.
   Payload payload = Payload::adopt(usable ? msg->payload.data : nullptr,
                                    usable ? msg->payload.len : 0, release, ctx);
-  if (client == nullptr) return invalid(err, __func__, kNullHandle);
+  if (client == nullptr) return invalid(err, __func__, client.fault());
   if (msg == nullptr) return invalid(err, __func__, "the message is null");
   if (!usable) return invalid(err, __func__, kBroken);
   auto headers = Headers::parse(view(msg->headers));
@@ -128,8 +140,9 @@ int pipit_publish_msg(pipit_client* client, const pipit_msg* msg, pipit_release 
                     : client->client->publish(subject, headers.value(), view(msg->payload), reply));
 }
 
-int pipit_respond(pipit_client* client, const pipit_msg* msg, pipit_str payload, pipit_error* err) {
-  if (client == nullptr) return invalid(err, __func__, kNullHandle);
+int pipit_respond(pipit_client* handle, const pipit_msg* msg, pipit_str payload, pipit_error* err) {
+  const Pinned client(handle);
+  if (client == nullptr) return invalid(err, __func__, client.fault());
   if (msg == nullptr) return invalid(err, __func__, "the message is null");
   if (broken(*msg) || broken(payload)) return invalid(err, __func__, kBroken);
   MessageView asked;
@@ -137,25 +150,29 @@ int pipit_respond(pipit_client* client, const pipit_msg* msg, pipit_str payload,
   return answer(err, __func__, client->client->respond(asked, view(payload)));
 }
 
-int pipit_subscribe(pipit_client* client, pipit_str subject, pipit_str queue, pipit_on_msg on_msg,
+int pipit_subscribe(pipit_client* handle, pipit_str subject, pipit_str queue, pipit_on_msg on_msg,
                     void* ctx, pipit_release release, pipit_sub** out, pipit_error* err) {
+  const Pinned client(handle);
   const Context context(ctx, release);
   if (out == nullptr) return invalid(err, __func__, kNullOut);
   *out = nullptr;
-  if (client == nullptr) return invalid(err, __func__, kNullHandle);
+  if (client == nullptr) return invalid(err, __func__, client.fault());
   if (on_msg == nullptr) return invalid(err, __func__, kNullCallback);
   if (broken(subject) || broken(queue)) return invalid(err, __func__, kBroken);
   auto sub =
       client->client->subscribe(view(subject), view(queue), message_callback(on_msg, context));
   if (!sub.ok()) return fail(err, __func__, sub.error());
-  *out = new pipit_sub{std::move(sub).value()};
+  *out = make_handle(pipit_sub{std::move(sub).value()});
   return 0;
 }
 
-void pipit_sub_close(pipit_sub* sub) { delete sub; }
+void pipit_sub_close(pipit_sub* handle) {
+  if (const Pinned sub(handle); sub.close()) sub->sub.close();
+}
 
-int pipit_sub_close_after(pipit_sub* sub, uint64_t count, pipit_error* err) {
-  if (sub == nullptr) return invalid(err, __func__, kNullHandle);
+int pipit_sub_close_after(pipit_sub* handle, uint64_t count, pipit_error* err) {
+  const Pinned sub(handle);
+  if (sub == nullptr) return invalid(err, __func__, sub.fault());
   if (count == 0)
     return invalid(err, __func__,
                    "`count` must be above 0; use pipit_sub_close() to unsubscribe now");
@@ -163,21 +180,24 @@ int pipit_sub_close_after(pipit_sub* sub, uint64_t count, pipit_error* err) {
   return 0;
 }
 
-int pipit_sub_drain(pipit_sub* sub, int64_t timeout_ms, pipit_error* err) {
-  if (sub == nullptr) return invalid(err, __func__, kNullHandle);
+int pipit_sub_drain(pipit_sub* handle, int64_t timeout_ms, pipit_error* err) {
+  const Pinned sub(handle);
+  if (sub == nullptr) return invalid(err, __func__, sub.fault());
   return answer(err, __func__, sub->sub.drain(milliseconds(timeout_ms)));
 }
 
-int pipit_sub_drain_then(pipit_sub* sub, pipit_on_done on_done, void* ctx, pipit_release release,
+int pipit_sub_drain_then(pipit_sub* handle, pipit_on_done on_done, void* ctx, pipit_release release,
                          pipit_error* err) {
+  const Pinned sub(handle);
   const Context context(ctx, release);
-  if (sub == nullptr) return invalid(err, __func__, kNullHandle);
+  if (sub == nullptr) return invalid(err, __func__, sub.fault());
   if (on_done == nullptr) return invalid(err, __func__, kNullCallback);
   return answer(err, __func__, sub->sub.drain([on_done, context] { on_done(context.get()); }));
 }
 
-int pipit_request(pipit_client* client, const pipit_msg* msg, int64_t timeout_ms,
+int pipit_request(pipit_client* handle, const pipit_msg* msg, int64_t timeout_ms,
                   pipit_on_reply on_reply, void* ctx, pipit_release release, pipit_error* err) {
+  const Pinned client(handle);
   const Context context(ctx, release);
   if (const char* fault = request_fault(client, msg)) return invalid(err, __func__, fault);
   if (on_reply == nullptr) return invalid(err, __func__, kNullCallback);
@@ -194,8 +214,9 @@ int pipit_request(pipit_client* client, const pipit_msg* msg, int64_t timeout_ms
                               Payload::copy(view(msg->payload)), milliseconds(timeout_ms), call));
 }
 
-int pipit_request_wait(pipit_client* client, const pipit_msg* msg, int64_t timeout_ms,
+int pipit_request_wait(pipit_client* handle, const pipit_msg* msg, int64_t timeout_ms,
                        pipit_kept** out, pipit_error* err) {
+  const Pinned client(handle);
   if (out == nullptr) return invalid(err, __func__, kNullOut);
   *out = nullptr;
   if (const char* fault = request_fault(client, msg)) return invalid(err, __func__, fault);
@@ -208,8 +229,9 @@ int pipit_request_wait(pipit_client* client, const pipit_msg* msg, int64_t timeo
   return 0;
 }
 
-int pipit_flush(pipit_client* client, int64_t timeout_ms, pipit_error* err) {
-  if (client == nullptr) return invalid(err, __func__, kNullHandle);
+int pipit_flush(pipit_client* handle, int64_t timeout_ms, pipit_error* err) {
+  const Pinned client(handle);
+  if (client == nullptr) return invalid(err, __func__, client.fault());
   return answer(err, __func__, client->client->flush(milliseconds(timeout_ms)));
 }
 
@@ -297,8 +319,9 @@ int pipit_connect_with_on_error_then(pipit_server* server, pipit_str account,
                          err);
 }
 
-int pipit_flush_then(pipit_client* client, int64_t timeout_ms, pipit_on_code on_done, void* ctx,
+int pipit_flush_then(pipit_client* handle, int64_t timeout_ms, pipit_on_code on_done, void* ctx,
                      pipit_release release, pipit_error* err) {
+  const Pinned client(handle);
   const Context context(ctx, release);
   if (const char* fault = fault_of(client, on_done != nullptr, {}))
     return invalid(err, __func__, fault);

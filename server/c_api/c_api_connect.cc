@@ -91,7 +91,7 @@ int pipit_connect_url(uint32_t abi, pipit_str urls, const pipit_connect_options*
   if (!wanted.ok()) return fail(err, __func__, wanted.error());
   auto client = pipit::connect(view(urls), wanted.value());
   if (!client.ok()) return fail(err, __func__, client.error());
-  *out = new pipit_client{std::move(client).value()};
+  *out = make_handle(pipit_client{std::move(client).value()});
   return 0;
 }
 
@@ -105,27 +105,30 @@ int pipit_connect_url_then(uint32_t abi, pipit_str urls, const pipit_connect_opt
   const auto report = [on_done, context](Result<std::unique_ptr<Client>> client) {
     pipit_error why{};
     if (!client.ok()) fail(&why, "pipit_connect_url_then", client.error());
-    on_done(context.get(), client.ok() ? new pipit_client{std::move(client).value()} : nullptr,
-            &why);
+    on_done(context.get(),
+            client.ok() ? make_handle(pipit_client{std::move(client).value()}) : nullptr, &why);
   };
   return answer(err, __func__, pipit::connect(view(urls), wanted.value(), report));
 }
 
-int pipit_client_status(const pipit_client* client, pipit_on_status on_status, void* ctx,
+int pipit_client_status(const pipit_client* handle, pipit_on_status on_status, void* ctx,
                         pipit_error* err) {
+  const Pinned client(handle);
   if (const char* fault = fault_of(client, on_status != nullptr, {}))
     return invalid(err, __func__, fault);
   pass_status(on_status, ctx, client->client->status());
   return 0;
 }
 
-int pipit_client_drain(pipit_client* client, int64_t timeout_ms, pipit_error* err) {
-  if (client == nullptr) return invalid(err, __func__, kNullHandle);
+int pipit_client_drain(pipit_client* handle, int64_t timeout_ms, pipit_error* err) {
+  const Pinned client(handle);
+  if (client == nullptr) return invalid(err, __func__, client.fault());
   return answer(err, __func__, client->client->drain(milliseconds(timeout_ms)));
 }
 
-int pipit_client_drain_then(pipit_client* client, int64_t timeout_ms, pipit_on_code on_done,
+int pipit_client_drain_then(pipit_client* handle, int64_t timeout_ms, pipit_on_code on_done,
                             void* ctx, pipit_release release, pipit_error* err) {
+  const Pinned client(handle);
   const Context context(ctx, release);
   if (const char* fault = fault_of(client, on_done != nullptr, {}))
     return invalid(err, __func__, fault);

@@ -45,9 +45,10 @@ int pipit_dead_letter_of(const pipit_msg* msg, pipit_dead_letter* out, pipit_err
   return 0;
 }
 
-int pipit_replay(pipit_client* client, pipit_str receiver, pipit_str stream, pipit_str consumer,
+int pipit_replay(pipit_client* handle, pipit_str receiver, pipit_str stream, pipit_str consumer,
                  const pipit_replay_options* options, int64_t timeout_ms, pipit_replayed* out,
                  pipit_error* err) {
+  const Pinned client(handle);
   if (const char* fault = fault_of(client, true, {receiver, stream, consumer}))
     return invalid(err, __func__, fault);
   ReplayOptions wanted;
@@ -58,10 +59,11 @@ int pipit_replay(pipit_client* client, pipit_str receiver, pipit_str stream, pip
   return answer(err, __func__, done);
 }
 
-int pipit_replay_then(pipit_client* client, pipit_str receiver, pipit_str stream,
+int pipit_replay_then(pipit_client* handle, pipit_str receiver, pipit_str stream,
                       pipit_str consumer, const pipit_replay_options* options, int64_t timeout_ms,
                       pipit_on_replayed on_done, void* ctx, pipit_release release,
                       pipit_error* err) {
+  const Pinned client(handle);
   const Context context(ctx, release);
   if (const char* fault = fault_of(client, on_done != nullptr, {receiver, stream, consumer}))
     return invalid(err, __func__, fault);
@@ -77,7 +79,8 @@ int pipit_replay_then(pipit_client* client, pipit_str receiver, pipit_str stream
                     .replay(view(receiver), view(stream), view(consumer), wanted, report));
 }
 
-int pipit_term(pipit_client* client, const pipit_msg* msg, pipit_str reason, pipit_error* err) {
+int pipit_term(pipit_client* handle, const pipit_msg* msg, pipit_str reason, pipit_error* err) {
+  const Pinned client(handle);
   if (msg == nullptr) return invalid(err, __func__, "the message is null");
   if (const char* fault = fault_of(client, true, {msg->reply, reason}))
     return invalid(err, __func__, fault);

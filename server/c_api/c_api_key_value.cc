@@ -54,7 +54,7 @@ const char* read_config(const pipit_bucket_config& from, BucketConfig& config) {
 
 int give(pipit_error* err, const char* call, Result<KeyValue> bucket, pipit_kv** out) {
   if (!bucket.ok()) return fail(err, call, bucket.error());
-  *out = new pipit_kv{std::move(bucket).value()};
+  *out = make_handle(pipit_kv{std::move(bucket).value()});
   return 0;
 }
 int give(pipit_error* err, const char* call, const Result<uint64_t>& revision, uint64_t* out) {
@@ -72,7 +72,8 @@ pipit_entry entry_of_key(const std::string& key) {
 KeyValue::OnBucket reporting_bucket(pipit_on_kv on_done, const Context& context) {
   return [on_done, context](Result<KeyValue> bucket) {
     const auto code = code_of(bucket);
-    on_done(context.get(), code, code == 0 ? new pipit_kv{std::move(bucket).value()} : nullptr);
+    on_done(context.get(), code,
+            code == 0 ? make_handle(pipit_kv{std::move(bucket).value()}) : nullptr);
   };
 }
 
@@ -111,8 +112,9 @@ WatchOptions watch_options(const pipit_watch_options* from, pipit_on_entry on_en
   return options;
 }
 
-int delete_key(const char* call, pipit_kv* kv, pipit_str key, int purge, uint64_t revision,
+int delete_key(const char* call, pipit_kv* handle, pipit_str key, int purge, uint64_t revision,
                uint64_t* out, pipit_error* err) {
+  const Pinned kv(handle);
   if (const char* fault = fault_of(kv, true, {key})) return invalid(err, call, fault);
   return give(
       err, call,
@@ -120,8 +122,9 @@ int delete_key(const char* call, pipit_kv* kv, pipit_str key, int purge, uint64_
       out);
 }
 
-int delete_key_then(const char* call, pipit_kv* kv, pipit_str key, int purge, uint64_t revision,
+int delete_key_then(const char* call, pipit_kv* handle, pipit_str key, int purge, uint64_t revision,
                     pipit_on_revision on_done, const Context& context, pipit_error* err) {
+  const Pinned kv(handle);
   if (const char* fault = fault_of(kv, on_done != nullptr, {key})) return invalid(err, call, fault);
   return answer(err, call,
                 purge != 0 ? kv->bucket.purge(view(key), revision, reporting(on_done, context))
@@ -130,22 +133,24 @@ int delete_key_then(const char* call, pipit_kv* kv, pipit_str key, int purge, ui
 
 }  // namespace
 
-int pipit_kv_create(pipit_client* client, const pipit_bucket_config* config, int64_t timeout_ms,
+int pipit_kv_create(pipit_client* handle, const pipit_bucket_config* config, int64_t timeout_ms,
                     pipit_kv** out, pipit_error* err) {
+  const Pinned client(handle);
   if (out == nullptr) return invalid(err, __func__, kNullOut);
   *out = nullptr;
-  if (client == nullptr || config == nullptr) return invalid(err, __func__, kNullHandle);
+  if (client == nullptr || config == nullptr) return invalid(err, __func__, client.fault());
   BucketConfig wanted;
   if (const char* fault = read_config(*config, wanted)) return invalid(err, __func__, fault);
   JetStream streams = streams_of(client, timeout_ms);
   return give(err, __func__, KeyValue::create_bucket(streams, wanted), out);
 }
 
-int pipit_kv_create_then(pipit_client* client, const pipit_bucket_config* config,
+int pipit_kv_create_then(pipit_client* handle, const pipit_bucket_config* config,
                          int64_t timeout_ms, pipit_on_kv on_created, void* ctx,
                          pipit_release release, pipit_error* err) {
+  const Pinned client(handle);
   const Context context(ctx, release);
-  if (client == nullptr || config == nullptr) return invalid(err, __func__, kNullHandle);
+  if (client == nullptr || config == nullptr) return invalid(err, __func__, client.fault());
   if (on_created == nullptr) return invalid(err, __func__, kNullCallback);
   BucketConfig wanted;
   if (const char* fault = read_config(*config, wanted)) return invalid(err, __func__, fault);
@@ -154,31 +159,34 @@ int pipit_kv_create_then(pipit_client* client, const pipit_bucket_config* config
                 KeyValue::create_bucket(streams, wanted, reporting_bucket(on_created, context)));
 }
 
-int pipit_kv_open(pipit_client* client, pipit_str bucket, int64_t timeout_ms, pipit_kv** out,
+int pipit_kv_open(pipit_client* handle, pipit_str bucket, int64_t timeout_ms, pipit_kv** out,
                   pipit_error* err) {
+  const Pinned client(handle);
   if (out == nullptr) return invalid(err, __func__, kNullOut);
   *out = nullptr;
-  if (client == nullptr) return invalid(err, __func__, kNullHandle);
+  if (client == nullptr) return invalid(err, __func__, client.fault());
   if (broken(bucket)) return invalid(err, __func__, kBroken);
   JetStream streams = streams_of(client, timeout_ms);
   return give(err, __func__, KeyValue::open(streams, view(bucket)), out);
 }
 
-void pipit_kv_close(pipit_kv* kv) { delete kv; }
+void pipit_kv_close(pipit_kv* handle) { Pin(handle).close(); }
 
-int pipit_kv_delete_bucket(pipit_client* client, pipit_str bucket, int64_t timeout_ms,
+int pipit_kv_delete_bucket(pipit_client* handle, pipit_str bucket, int64_t timeout_ms,
                            pipit_error* err) {
-  if (client == nullptr) return invalid(err, __func__, kNullHandle);
+  const Pinned client(handle);
+  if (client == nullptr) return invalid(err, __func__, client.fault());
   if (broken(bucket)) return invalid(err, __func__, kBroken);
   JetStream streams = streams_of(client, timeout_ms);
   return answer(err, __func__, KeyValue::delete_bucket(streams, view(bucket)));
 }
 
-int pipit_kv_get(pipit_kv* kv, pipit_str key, uint64_t revision, const pipit_entry** out,
+int pipit_kv_get(pipit_kv* handle, pipit_str key, uint64_t revision, const pipit_entry** out,
                  pipit_error* err) {
+  const Pinned kv(handle);
   if (out == nullptr) return invalid(err, __func__, kNullOut);
   *out = nullptr;
-  if (kv == nullptr) return invalid(err, __func__, kNullHandle);
+  if (kv == nullptr) return invalid(err, __func__, kv.fault());
   if (broken(key)) return invalid(err, __func__, kBroken);
   auto entry = revision > 0 ? kv->bucket.get(view(key), revision) : kv->bucket.get(view(key));
   if (!entry.ok()) return fail(err, __func__, entry.error());
@@ -190,39 +198,45 @@ int pipit_kv_get(pipit_kv* kv, pipit_str key, uint64_t revision, const pipit_ent
 
 void pipit_entry_free(const pipit_entry* entry) { delete static_cast<const HeldEntry*>(entry); }
 
-int pipit_kv_put(pipit_kv* kv, pipit_str key, pipit_str value, uint64_t* out, pipit_error* err) {
-  if (kv == nullptr) return invalid(err, __func__, kNullHandle);
+int pipit_kv_put(pipit_kv* handle, pipit_str key, pipit_str value, uint64_t* out,
+                 pipit_error* err) {
+  const Pinned kv(handle);
+  if (kv == nullptr) return invalid(err, __func__, kv.fault());
   if (broken(key) || broken(value)) return invalid(err, __func__, kBroken);
   return give(err, __func__, kv->bucket.put(view(key), view(value)), out);
 }
 
-int pipit_kv_get_then(pipit_kv* kv, pipit_str key, pipit_on_value on_value, void* ctx,
+int pipit_kv_get_then(pipit_kv* handle, pipit_str key, pipit_on_value on_value, void* ctx,
                       pipit_release release, pipit_error* err) {
+  const Pinned kv(handle);
   const Context context(ctx, release);
   if (const char* fault = fault_of(kv, on_value != nullptr, {key}))
     return invalid(err, __func__, fault);
   return answer(err, __func__, kv->bucket.get(view(key), reporting_value(on_value, context)));
 }
 
-int pipit_kv_put_then(pipit_kv* kv, pipit_str key, pipit_str value, pipit_on_revision on_done,
+int pipit_kv_put_then(pipit_kv* handle, pipit_str key, pipit_str value, pipit_on_revision on_done,
                       void* ctx, pipit_release release, pipit_error* err) {
+  const Pinned kv(handle);
   const Context context(ctx, release);
   if (const char* fault = fault_of(kv, on_done != nullptr, {key, value}))
     return invalid(err, __func__, fault);
   return answer(err, __func__, kv->bucket.put(view(key), view(value), reporting(on_done, context)));
 }
 
-int pipit_kv_create_key(pipit_kv* kv, pipit_str key, pipit_str value, int64_t ttl_s, uint64_t* out,
-                        pipit_error* err) {
-  if (kv == nullptr) return invalid(err, __func__, kNullHandle);
+int pipit_kv_create_key(pipit_kv* handle, pipit_str key, pipit_str value, int64_t ttl_s,
+                        uint64_t* out, pipit_error* err) {
+  const Pinned kv(handle);
+  if (kv == nullptr) return invalid(err, __func__, kv.fault());
   if (broken(key) || broken(value)) return invalid(err, __func__, kBroken);
   return give(err, __func__, kv->bucket.create(view(key), view(value), std::chrono::seconds(ttl_s)),
               out);
 }
 
-int pipit_kv_update(pipit_kv* kv, pipit_str key, pipit_str value, uint64_t revision, uint64_t* out,
-                    pipit_error* err) {
-  if (kv == nullptr) return invalid(err, __func__, kNullHandle);
+int pipit_kv_update(pipit_kv* handle, pipit_str key, pipit_str value, uint64_t revision,
+                    uint64_t* out, pipit_error* err) {
+  const Pinned kv(handle);
+  if (kv == nullptr) return invalid(err, __func__, kv.fault());
   if (broken(key) || broken(value)) return invalid(err, __func__, kBroken);
   return give(err, __func__, kv->bucket.update(view(key), view(value), revision), out);
 }
@@ -236,9 +250,10 @@ int pipit_kv_delete_revision(pipit_kv* kv, pipit_str key, int purge, uint64_t re
   return delete_key(__func__, kv, key, purge, revision, out, err);
 }
 
-int pipit_kv_keys(pipit_kv* kv, pipit_str pattern, pipit_on_entry on_entry, void* ctx,
+int pipit_kv_keys(pipit_kv* handle, pipit_str pattern, pipit_on_entry on_entry, void* ctx,
                   pipit_error* err) {
-  if (kv == nullptr) return invalid(err, __func__, kNullHandle);
+  const Pinned kv(handle);
+  if (kv == nullptr) return invalid(err, __func__, kv.fault());
   if (on_entry == nullptr) return invalid(err, __func__, kNullCallback);
   if (broken(pattern)) return invalid(err, __func__, kBroken);
   const auto keys = pattern.len > 0 ? kv->bucket.keys(view(pattern)) : kv->bucket.keys();
@@ -250,9 +265,10 @@ int pipit_kv_keys(pipit_kv* kv, pipit_str pattern, pipit_on_entry on_entry, void
   return 0;
 }
 
-int pipit_kv_history(pipit_kv* kv, pipit_str key, pipit_on_entry on_entry, void* ctx,
+int pipit_kv_history(pipit_kv* handle, pipit_str key, pipit_on_entry on_entry, void* ctx,
                      pipit_error* err) {
-  if (kv == nullptr) return invalid(err, __func__, kNullHandle);
+  const Pinned kv(handle);
+  if (kv == nullptr) return invalid(err, __func__, kv.fault());
   if (on_entry == nullptr) return invalid(err, __func__, kNullCallback);
   if (broken(key)) return invalid(err, __func__, kBroken);
   const auto entries = kv->bucket.history(view(key));
@@ -264,9 +280,10 @@ int pipit_kv_history(pipit_kv* kv, pipit_str key, pipit_on_entry on_entry, void*
   return 0;
 }
 
-int pipit_kv_watch(pipit_kv* kv, const pipit_watch_options* options, pipit_on_entry on_entry,
+int pipit_kv_watch(pipit_kv* handle, const pipit_watch_options* options, pipit_on_entry on_entry,
                    pipit_on_end on_end, void* ctx, pipit_release release, pipit_sub** out,
                    pipit_error* err) {
+  const Pinned kv(handle);
   const Context context(ctx, release);
   if (out == nullptr) return invalid(err, __func__, kNullOut);
   *out = nullptr;
@@ -275,12 +292,13 @@ int pipit_kv_watch(pipit_kv* kv, const pipit_watch_options* options, pipit_on_en
   auto sub = kv->bucket.watch(watch_options(options, on_entry, on_end, context, __func__),
                               reporting_entries(on_entry, context));
   if (!sub.ok()) return fail(err, __func__, sub.error());
-  *out = new pipit_sub{std::move(sub).value()};
+  *out = make_handle(pipit_sub{std::move(sub).value()});
   return 0;
 }
 
-int pipit_kv_open_then(pipit_client* client, pipit_str bucket, int64_t timeout_ms,
+int pipit_kv_open_then(pipit_client* handle, pipit_str bucket, int64_t timeout_ms,
                        pipit_on_kv on_done, void* ctx, pipit_release release, pipit_error* err) {
+  const Pinned client(handle);
   const Context context(ctx, release);
   if (const char* fault = fault_of(client, on_done != nullptr, {bucket}))
     return invalid(err, __func__, fault);
@@ -289,9 +307,10 @@ int pipit_kv_open_then(pipit_client* client, pipit_str bucket, int64_t timeout_m
                 KeyValue::open(streams, view(bucket), reporting_bucket(on_done, context)));
 }
 
-int pipit_kv_delete_bucket_then(pipit_client* client, pipit_str bucket, int64_t timeout_ms,
+int pipit_kv_delete_bucket_then(pipit_client* handle, pipit_str bucket, int64_t timeout_ms,
                                 pipit_on_code on_done, void* ctx, pipit_release release,
                                 pipit_error* err) {
+  const Pinned client(handle);
   const Context context(ctx, release);
   if (const char* fault = fault_of(client, on_done != nullptr, {bucket}))
     return invalid(err, __func__, fault);
@@ -300,9 +319,10 @@ int pipit_kv_delete_bucket_then(pipit_client* client, pipit_str bucket, int64_t 
                 KeyValue::delete_bucket(streams, view(bucket), reporting(on_done, context)));
 }
 
-int pipit_kv_get_revision_then(pipit_kv* kv, pipit_str key, uint64_t revision,
+int pipit_kv_get_revision_then(pipit_kv* handle, pipit_str key, uint64_t revision,
                                pipit_on_value on_done, void* ctx, pipit_release release,
                                pipit_error* err) {
+  const Pinned kv(handle);
   const Context context(ctx, release);
   if (const char* fault = fault_of(kv, on_done != nullptr, {key}))
     return invalid(err, __func__, fault);
@@ -310,9 +330,10 @@ int pipit_kv_get_revision_then(pipit_kv* kv, pipit_str key, uint64_t revision,
                 kv->bucket.get(view(key), revision, reporting_value(on_done, context)));
 }
 
-int pipit_kv_create_key_then(pipit_kv* kv, pipit_str key, pipit_str value, int64_t ttl_s,
+int pipit_kv_create_key_then(pipit_kv* handle, pipit_str key, pipit_str value, int64_t ttl_s,
                              pipit_on_revision on_done, void* ctx, pipit_release release,
                              pipit_error* err) {
+  const Pinned kv(handle);
   const Context context(ctx, release);
   if (const char* fault = fault_of(kv, on_done != nullptr, {key, value}))
     return invalid(err, __func__, fault);
@@ -321,9 +342,10 @@ int pipit_kv_create_key_then(pipit_kv* kv, pipit_str key, pipit_str value, int64
                                   reporting(on_done, context)));
 }
 
-int pipit_kv_update_then(pipit_kv* kv, pipit_str key, pipit_str value, uint64_t revision,
+int pipit_kv_update_then(pipit_kv* handle, pipit_str key, pipit_str value, uint64_t revision,
                          pipit_on_revision on_done, void* ctx, pipit_release release,
                          pipit_error* err) {
+  const Pinned kv(handle);
   const Context context(ctx, release);
   if (const char* fault = fault_of(kv, on_done != nullptr, {key, value}))
     return invalid(err, __func__, fault);
@@ -342,8 +364,9 @@ int pipit_kv_delete_revision_then(pipit_kv* kv, pipit_str key, int purge, uint64
   return delete_key_then(__func__, kv, key, purge, revision, on_done, Context(ctx, release), err);
 }
 
-int pipit_kv_keys_then(pipit_kv* kv, pipit_str pattern, pipit_on_entries on_done, void* ctx,
+int pipit_kv_keys_then(pipit_kv* handle, pipit_str pattern, pipit_on_entries on_done, void* ctx,
                        pipit_release release, pipit_error* err) {
+  const Pinned kv(handle);
   const Context context(ctx, release);
   if (const char* fault = fault_of(kv, on_done != nullptr, {pattern}))
     return invalid(err, __func__, fault);
@@ -352,8 +375,9 @@ int pipit_kv_keys_then(pipit_kv* kv, pipit_str pattern, pipit_on_entries on_done
                                 reporting_list<std::string>(on_done, context, entry_of_key)));
 }
 
-int pipit_kv_history_then(pipit_kv* kv, pipit_str key, pipit_on_entries on_done, void* ctx,
+int pipit_kv_history_then(pipit_kv* handle, pipit_str key, pipit_on_entries on_done, void* ctx,
                           pipit_release release, pipit_error* err) {
+  const Pinned kv(handle);
   const Context context(ctx, release);
   if (const char* fault = fault_of(kv, on_done != nullptr, {key}))
     return invalid(err, __func__, fault);
@@ -362,9 +386,10 @@ int pipit_kv_history_then(pipit_kv* kv, pipit_str key, pipit_on_entries on_done,
       kv->bucket.history(view(key), reporting_list<KeyValueEntry>(on_done, context, entry_of)));
 }
 
-int pipit_kv_watch_then(pipit_kv* kv, const pipit_watch_options* options, pipit_on_entry on_entry,
-                        pipit_on_end on_end, pipit_on_sub on_done, void* ctx, pipit_release release,
-                        pipit_error* err) {
+int pipit_kv_watch_then(pipit_kv* handle, const pipit_watch_options* options,
+                        pipit_on_entry on_entry, pipit_on_end on_end, pipit_on_sub on_done,
+                        void* ctx, pipit_release release, pipit_error* err) {
+  const Pinned kv(handle);
   const Context context(ctx, release);
   if (const char* fault =
           fault_of(kv, on_entry != nullptr && on_done != nullptr, {pattern_of(options)}))

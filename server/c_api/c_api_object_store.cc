@@ -60,9 +60,9 @@ const char* read_store_config(const pipit_obj_config* from, ObjectStoreConfig& c
 // The arguments of a put or get in C++.
 struct TransferArguments {
   // Returns null, or an error text.
-  const char* read(const pipit_obj* obj, const pipit_transfer* from, const Context& context,
+  const char* read(const Pinned<pipit_obj>& obj, const pipit_transfer* from, const Context& context,
                    bool puts) {
-    if (obj == nullptr || from == nullptr) return kNullHandle;
+    if (obj == nullptr || from == nullptr) return obj.fault();
     if (broken(from->name) || broken(from->path) || broken(from->data) || broken(from->description))
       return kBroken;
     if (!read_metadata(from->metadata, from->metadata_count, options.metadata)) return kBroken;
@@ -109,8 +109,8 @@ struct TransferArguments {
 };
 
 // Checks a handle, a text, and the callback or the place for the result. Returns null, or an error text.
-const char* object_call_fault(const void* handle, pipit_str text, bool has_receiver) {
-  if (handle == nullptr) return kNullHandle;
+const char* object_call_fault(const Pin& handle, pipit_str text, bool has_receiver) {
+  if (handle == nullptr) return handle.fault();
   if (broken(text)) return kBroken;
   return has_receiver ? nullptr : "the callback or the output pointer is null";
 }
@@ -119,7 +119,7 @@ const char* object_call_fault(const void* handle, pipit_str text, bool has_recei
 
 int give_store(pipit_error* err, const char* call, const Result<ObjectStore>& store,
                pipit_obj** out) {
-  if (store.ok()) *out = new pipit_obj{store.value()};
+  if (store.ok()) *out = make_handle(pipit_obj{store.value()});
   return answer(err, call, store);
 }
 
@@ -163,7 +163,8 @@ void tell_objects(pipit_on_objects call, void* ctx, const Result<std::vector<Obj
 
 std::function<void(Result<ObjectStore>)> store_callback(pipit_on_obj call, const Context& context) {
   return [call, context](const Result<ObjectStore>& store) {
-    call(context.get(), code_of(store), store.ok() ? new pipit_obj{store.value()} : nullptr);
+    call(context.get(), code_of(store),
+         store.ok() ? make_handle(pipit_obj{store.value()}) : nullptr);
   };
 }
 
@@ -190,8 +191,9 @@ ObjectWatchOptions object_watch_options(int updates_only, pipit_on_objects on_ch
 
 // -- Stores
 
-int pipit_obj_create(pipit_client* client, const pipit_obj_config* config, int64_t timeout_ms,
+int pipit_obj_create(pipit_client* handle, const pipit_obj_config* config, int64_t timeout_ms,
                      pipit_obj** out, pipit_error* err) {
+  const Pinned client(handle);
   if (out != nullptr) *out = nullptr;
   ObjectStoreConfig wanted;
   const char* fault = object_call_fault(client, {}, out != nullptr);
@@ -200,9 +202,10 @@ int pipit_obj_create(pipit_client* client, const pipit_obj_config* config, int64
   JetStream streams = streams_of(client, timeout_ms);
   return give_store(err, __func__, ObjectStore::create_store(streams, wanted), out);
 }
-int pipit_obj_create_then(pipit_client* client, const pipit_obj_config* config, int64_t timeout_ms,
+int pipit_obj_create_then(pipit_client* handle, const pipit_obj_config* config, int64_t timeout_ms,
                           pipit_on_obj on_done, void* ctx, pipit_release release,
                           pipit_error* err) {
+  const Pinned client(handle);
   const Context context(ctx, release);
   ObjectStoreConfig wanted;
   const char* fault = object_call_fault(client, {}, on_done != nullptr);
@@ -213,16 +216,18 @@ int pipit_obj_create_then(pipit_client* client, const pipit_obj_config* config, 
                 ObjectStore::create_store(streams, wanted, store_callback(on_done, context)));
 }
 
-int pipit_obj_open(pipit_client* client, pipit_str store, int64_t timeout_ms, pipit_obj** out,
+int pipit_obj_open(pipit_client* handle, pipit_str store, int64_t timeout_ms, pipit_obj** out,
                    pipit_error* err) {
+  const Pinned client(handle);
   if (out != nullptr) *out = nullptr;
   if (const char* fault = object_call_fault(client, store, out != nullptr))
     return invalid(err, __func__, fault);
   JetStream streams = streams_of(client, timeout_ms);
   return give_store(err, __func__, ObjectStore::open(streams, view(store)), out);
 }
-int pipit_obj_open_then(pipit_client* client, pipit_str store, int64_t timeout_ms,
+int pipit_obj_open_then(pipit_client* handle, pipit_str store, int64_t timeout_ms,
                         pipit_on_obj on_done, void* ctx, pipit_release release, pipit_error* err) {
+  const Pinned client(handle);
   const Context context(ctx, release);
   if (const char* fault = object_call_fault(client, store, on_done != nullptr))
     return invalid(err, __func__, fault);
@@ -231,18 +236,20 @@ int pipit_obj_open_then(pipit_client* client, pipit_str store, int64_t timeout_m
                 ObjectStore::open(streams, view(store), store_callback(on_done, context)));
 }
 
-void pipit_obj_close(pipit_obj* obj) { delete obj; }
+void pipit_obj_close(pipit_obj* handle) { Pin(handle).close(); }
 
-int pipit_obj_delete_store(pipit_client* client, pipit_str store, int64_t timeout_ms,
+int pipit_obj_delete_store(pipit_client* handle, pipit_str store, int64_t timeout_ms,
                            pipit_error* err) {
+  const Pinned client(handle);
   if (const char* fault = object_call_fault(client, store, true))
     return invalid(err, __func__, fault);
   JetStream streams = streams_of(client, timeout_ms);
   return answer(err, __func__, ObjectStore::delete_store(streams, view(store)));
 }
-int pipit_obj_delete_store_then(pipit_client* client, pipit_str store, int64_t timeout_ms,
+int pipit_obj_delete_store_then(pipit_client* handle, pipit_str store, int64_t timeout_ms,
                                 pipit_on_code on_done, void* ctx, pipit_release release,
                                 pipit_error* err) {
+  const Pinned client(handle);
   const Context context(ctx, release);
   if (const char* fault = object_call_fault(client, store, on_done != nullptr))
     return invalid(err, __func__, fault);
@@ -251,8 +258,9 @@ int pipit_obj_delete_store_then(pipit_client* client, pipit_str store, int64_t t
                 ObjectStore::delete_store(streams, view(store), reporting(on_done, context)));
 }
 
-int pipit_obj_stores(pipit_client* client, int64_t timeout_ms, pipit_on_obj_names on_names,
+int pipit_obj_stores(pipit_client* handle, int64_t timeout_ms, pipit_on_obj_names on_names,
                      void* ctx, pipit_error* err) {
+  const Pinned client(handle);
   if (const char* fault = object_call_fault(client, {}, on_names != nullptr))
     return invalid(err, __func__, fault);
   JetStream streams = streams_of(client, timeout_ms);
@@ -260,8 +268,9 @@ int pipit_obj_stores(pipit_client* client, int64_t timeout_ms, pipit_on_obj_name
   if (names.ok()) tell_store_names(on_names, ctx, names);
   return answer(err, __func__, names);
 }
-int pipit_obj_stores_then(pipit_client* client, int64_t timeout_ms, pipit_on_obj_names on_done,
+int pipit_obj_stores_then(pipit_client* handle, int64_t timeout_ms, pipit_on_obj_names on_done,
                           void* ctx, pipit_release release, pipit_error* err) {
+  const Pinned client(handle);
   const Context context(ctx, release);
   if (const char* fault = object_call_fault(client, {}, on_done != nullptr))
     return invalid(err, __func__, fault);
@@ -271,15 +280,18 @@ int pipit_obj_stores_then(pipit_client* client, int64_t timeout_ms, pipit_on_obj
                 }));
 }
 
-int pipit_obj_status(pipit_obj* obj, pipit_on_obj_status on_status, void* ctx, pipit_error* err) {
+int pipit_obj_status(pipit_obj* handle, pipit_on_obj_status on_status, void* ctx,
+                     pipit_error* err) {
+  const Pinned obj(handle);
   if (const char* fault = object_call_fault(obj, {}, on_status != nullptr))
     return invalid(err, __func__, fault);
   const auto status = obj->store.status();
   if (status.ok()) tell_store_status(on_status, ctx, status);
   return answer(err, __func__, status);
 }
-int pipit_obj_status_then(pipit_obj* obj, pipit_on_obj_status on_done, void* ctx,
+int pipit_obj_status_then(pipit_obj* handle, pipit_on_obj_status on_done, void* ctx,
                           pipit_release release, pipit_error* err) {
+  const Pinned obj(handle);
   const Context context(ctx, release);
   if (const char* fault = object_call_fault(obj, {}, on_done != nullptr))
     return invalid(err, __func__, fault);
@@ -290,8 +302,9 @@ int pipit_obj_status_then(pipit_obj* obj, pipit_on_obj_status on_done, void* ctx
 
 // -- Objects
 
-int pipit_obj_put(pipit_obj* obj, const pipit_transfer* transfer, void* ctx,
+int pipit_obj_put(pipit_obj* handle, const pipit_transfer* transfer, void* ctx,
                   const pipit_object** out, pipit_error* err) {
+  const Pinned obj(handle);
   if (out != nullptr) *out = nullptr;
   TransferArguments put;
   if (const char* fault = put.read(obj, transfer, Context(ctx, nullptr), true))
@@ -303,8 +316,9 @@ int pipit_obj_put(pipit_obj* obj, const pipit_transfer* transfer, void* ctx,
                                         : store.put_file(put.name, put.path, put.options),
                      {}, out);
 }
-int pipit_obj_put_then(pipit_obj* obj, const pipit_transfer* transfer, pipit_on_objects on_done,
+int pipit_obj_put_then(pipit_obj* handle, const pipit_transfer* transfer, pipit_on_objects on_done,
                        void* ctx, pipit_release release, pipit_error* err) {
+  const Pinned obj(handle);
   const Context context(ctx, release);
   TransferArguments put;
   if (const char* fault = put.read(obj, transfer, context, true))
@@ -318,8 +332,9 @@ int pipit_obj_put_then(pipit_obj* obj, const pipit_transfer* transfer, pipit_on_
                                    : store.put_file(put.name, put.path, put.options, then));
 }
 
-int pipit_obj_get(pipit_obj* obj, const pipit_transfer* transfer, void* ctx,
+int pipit_obj_get(pipit_obj* handle, const pipit_transfer* transfer, void* ctx,
                   const pipit_object** out, pipit_error* err) {
+  const Pinned obj(handle);
   if (out != nullptr) *out = nullptr;
   TransferArguments get;
   if (const char* fault = get.read(obj, transfer, Context(ctx, nullptr), false))
@@ -329,8 +344,9 @@ int pipit_obj_get(pipit_obj* obj, const pipit_transfer* transfer, void* ctx,
                                      : obj->store.get_file(get.name, get.path, options);
   return give_object(err, __func__, info, std::move(*get.data), out);
 }
-int pipit_obj_get_then(pipit_obj* obj, const pipit_transfer* transfer, pipit_on_objects on_done,
+int pipit_obj_get_then(pipit_obj* handle, const pipit_transfer* transfer, pipit_on_objects on_done,
                        void* ctx, pipit_release release, pipit_error* err) {
+  const Pinned obj(handle);
   const Context context(ctx, release);
   TransferArguments get;
   if (const char* fault = get.read(obj, transfer, context, false))
@@ -343,14 +359,16 @@ int pipit_obj_get_then(pipit_obj* obj, const pipit_transfer* transfer, pipit_on_
                                  : obj->store.get_file(get.name, get.path, options, then));
 }
 
-int pipit_obj_info(pipit_obj* obj, pipit_str name, const pipit_object** out, pipit_error* err) {
+int pipit_obj_info(pipit_obj* handle, pipit_str name, const pipit_object** out, pipit_error* err) {
+  const Pinned obj(handle);
   if (out != nullptr) *out = nullptr;
   if (const char* fault = object_call_fault(obj, name, out != nullptr))
     return invalid(err, __func__, fault);
   return give_object(err, __func__, obj->store.info(view(name)), {}, out);
 }
-int pipit_obj_info_then(pipit_obj* obj, pipit_str name, pipit_on_objects on_done, void* ctx,
+int pipit_obj_info_then(pipit_obj* handle, pipit_str name, pipit_on_objects on_done, void* ctx,
                         pipit_release release, pipit_error* err) {
+  const Pinned obj(handle);
   const Context context(ctx, release);
   if (const char* fault = object_call_fault(obj, name, on_done != nullptr))
     return invalid(err, __func__, fault);
@@ -362,15 +380,17 @@ void pipit_object_free(const pipit_object* object) {
   delete static_cast<const HeldObject*>(object);
 }
 
-int pipit_obj_list(pipit_obj* obj, pipit_on_objects on_list, void* ctx, pipit_error* err) {
+int pipit_obj_list(pipit_obj* handle, pipit_on_objects on_list, void* ctx, pipit_error* err) {
+  const Pinned obj(handle);
   if (const char* fault = object_call_fault(obj, {}, on_list != nullptr))
     return invalid(err, __func__, fault);
   const auto objects = obj->store.list();
   if (objects.ok()) tell_objects(on_list, ctx, objects);
   return answer(err, __func__, objects);
 }
-int pipit_obj_list_then(pipit_obj* obj, pipit_on_objects on_done, void* ctx, pipit_release release,
-                        pipit_error* err) {
+int pipit_obj_list_then(pipit_obj* handle, pipit_on_objects on_done, void* ctx,
+                        pipit_release release, pipit_error* err) {
+  const Pinned obj(handle);
   const Context context(ctx, release);
   if (const char* fault = object_call_fault(obj, {}, on_done != nullptr))
     return invalid(err, __func__, fault);
@@ -379,21 +399,24 @@ int pipit_obj_list_then(pipit_obj* obj, pipit_on_objects on_done, void* ctx, pip
   }));
 }
 
-int pipit_obj_delete(pipit_obj* obj, pipit_str name, pipit_error* err) {
+int pipit_obj_delete(pipit_obj* handle, pipit_str name, pipit_error* err) {
+  const Pinned obj(handle);
   if (const char* fault = object_call_fault(obj, name, true)) return invalid(err, __func__, fault);
   return answer(err, __func__, obj->store.erase(view(name)));
 }
-int pipit_obj_delete_then(pipit_obj* obj, pipit_str name, pipit_on_code on_done, void* ctx,
+int pipit_obj_delete_then(pipit_obj* handle, pipit_str name, pipit_on_code on_done, void* ctx,
                           pipit_release release, pipit_error* err) {
+  const Pinned obj(handle);
   const Context context(ctx, release);
   if (const char* fault = object_call_fault(obj, name, on_done != nullptr))
     return invalid(err, __func__, fault);
   return answer(err, __func__, obj->store.erase(view(name), reporting(on_done, context)));
 }
 
-int pipit_obj_watch(pipit_obj* obj, int updates_only, pipit_on_objects on_change,
+int pipit_obj_watch(pipit_obj* handle, int updates_only, pipit_on_objects on_change,
                     pipit_on_end on_end, void* ctx, pipit_release release, pipit_sub** out,
                     pipit_error* err) {
+  const Pinned obj(handle);
   const Context context(ctx, release);
   if (out != nullptr) *out = nullptr;
   if (const char* fault = object_call_fault(obj, {}, on_change != nullptr && out != nullptr))
@@ -402,12 +425,13 @@ int pipit_obj_watch(pipit_obj* obj, int updates_only, pipit_on_objects on_change
       obj->store.watch(object_watch_options(updates_only, on_change, on_end, context, __func__),
                        object_callback(on_change, context, nullptr));
   if (!sub.ok()) return fail(err, __func__, sub.error());
-  *out = new pipit_sub{std::move(sub).value()};
+  *out = make_handle(pipit_sub{std::move(sub).value()});
   return 0;
 }
-int pipit_obj_watch_then(pipit_obj* obj, int updates_only, pipit_on_objects on_change,
+int pipit_obj_watch_then(pipit_obj* handle, int updates_only, pipit_on_objects on_change,
                          pipit_on_end on_end, pipit_on_sub on_done, void* ctx,
                          pipit_release release, pipit_error* err) {
+  const Pinned obj(handle);
   const Context context(ctx, release);
   if (const char* fault = fault_of(obj, on_change != nullptr && on_done != nullptr, {}))
     return invalid(err, __func__, fault);

@@ -130,15 +130,17 @@ Result<void> plan_client(bool is_in_process, const pipit_options* given, ClientP
 
 pipit_client* complete_handle(pipit_client handle, std::unique_ptr<Client> client) {
   handle.client = std::move(client);
-  return new pipit_client(std::move(handle));
+  return make_handle(std::move(handle));
 }
 
 }  // namespace
 
-int pipit_client_open(pipit_server* server, const pipit_options* options, pipit_client** out,
+int pipit_client_open(pipit_server* handle, const pipit_options* options, pipit_client** out,
                       pipit_error* err) {
+  const Pinned server(handle);
   if (out == nullptr) return invalid(err, __func__, kNullOut);
   *out = nullptr;
+  if (handle != nullptr && server == nullptr) return invalid(err, __func__, server.fault());
   ClientPlan plan;
   if (const int code = answer(err, __func__, plan_client(server != nullptr, options, plan)))
     return code;
@@ -149,19 +151,21 @@ int pipit_client_open(pipit_server* server, const pipit_options* options, pipit_
   return 0;
 }
 
-int pipit_client_open_then(pipit_server* server, const pipit_options* options,
+int pipit_client_open_then(pipit_server* handle, const pipit_options* options,
                            pipit_on_client on_done, void* ctx, pipit_release release,
                            pipit_error* err) {
+  const Pinned server(handle);
   const Context context(ctx, release);
   if (on_done == nullptr) return invalid(err, __func__, kNullCallback);
+  if (handle != nullptr && server == nullptr) return invalid(err, __func__, server.fault());
   ClientPlan plan;
   if (const int code = answer(err, __func__, plan_client(server != nullptr, options, plan)))
     return code;
   const auto report = [on_done, context,
-                       handle = plan.handle](Result<std::unique_ptr<Client>> client) {
+                       planned = plan.handle](Result<std::unique_ptr<Client>> client) {
     const auto code = code_of(client);
     on_done(context.get(), code,
-            code == 0 ? complete_handle(handle, std::move(client).value()) : nullptr);
+            code == 0 ? complete_handle(planned, std::move(client).value()) : nullptr);
   };
   if (server == nullptr)
     return answer(err, __func__, pipit::connect(plan.urls, plan.socket, report));

@@ -32,15 +32,16 @@ Result<ReadOptions> read_reader_options(const pipit_options* given, const char* 
 int give_subscription(pipit_error* err, const char* call, Result<Subscription> sub,
                       pipit_sub** out) {
   if (!sub.ok()) return fail(err, call, sub.error());
-  *out = new pipit_sub{std::move(sub).value()};
+  *out = make_handle(pipit_sub{std::move(sub).value()});
   return 0;
 }
 
 }  // namespace
 
-int pipit_consumer_work(pipit_client* client, pipit_str stream, pipit_str name,
+int pipit_consumer_work(pipit_client* handle, pipit_str stream, pipit_str name,
                         const pipit_options* options, pipit_on_msg on_job, void* ctx,
                         pipit_release release, pipit_sub** out, pipit_error* err) {
+  const Pinned client(handle);
   const Context context(ctx, release);
   if (out == nullptr) return invalid(err, __func__, kNullOut);
   *out = nullptr;
@@ -58,9 +59,10 @@ int pipit_consumer_work(pipit_client* client, pipit_str stream, pipit_str name,
                            out);
 }
 
-int pipit_stream_read_ordered(pipit_client* client, pipit_str stream, const pipit_options* options,
+int pipit_stream_read_ordered(pipit_client* handle, pipit_str stream, const pipit_options* options,
                               int64_t timeout_ms, pipit_on_msg on_msg, void* ctx,
                               pipit_release release, pipit_sub** out, pipit_error* err) {
+  const Pinned client(handle);
   const Context context(ctx, release);
   if (out == nullptr) return invalid(err, __func__, kNullOut);
   *out = nullptr;
@@ -75,10 +77,11 @@ int pipit_stream_read_ordered(pipit_client* client, pipit_str stream, const pipi
       out);
 }
 
-int pipit_stream_read_ordered_then(pipit_client* client, pipit_str stream,
+int pipit_stream_read_ordered_then(pipit_client* handle, pipit_str stream,
                                    const pipit_options* options, int64_t timeout_ms,
                                    pipit_on_msg on_msg, pipit_on_sub on_done, void* ctx,
                                    pipit_release release, pipit_error* err) {
+  const Pinned client(handle);
   const Context context(ctx, release);
   if (const char* fault = fault_of(client, on_msg != nullptr && on_done != nullptr, {stream}))
     return invalid(err, __func__, fault);

@@ -7,8 +7,9 @@
 using namespace pipit;
 using namespace pipit::c;
 
-int pipit_jetstream_request(pipit_client* client, pipit_str api, pipit_str json, int64_t timeout_ms,
+int pipit_jetstream_request(pipit_client* handle, pipit_str api, pipit_str json, int64_t timeout_ms,
                             pipit_kept** out, pipit_error* err) {
+  const Pinned client(handle);
   if (out == nullptr) return invalid(err, __func__, kNullOut);
   *out = nullptr;
   if (const char* fault = fault_of(client, true, {api, json})) return invalid(err, __func__, fault);
@@ -20,9 +21,10 @@ int pipit_jetstream_request(pipit_client* client, pipit_str api, pipit_str json,
   return 0;
 }
 
-int pipit_jetstream_request_then(pipit_client* client, pipit_str api, pipit_str json,
+int pipit_jetstream_request_then(pipit_client* handle, pipit_str api, pipit_str json,
                                  int64_t timeout_ms, pipit_on_reply on_done, void* ctx,
                                  pipit_release release, pipit_error* err) {
+  const Pinned client(handle);
   const Context context(ctx, release);
   if (const char* fault = fault_of(client, on_done != nullptr, {api, json}))
     return invalid(err, __func__, fault);

@@ -2,12 +2,14 @@
 #include <charconv>
 #include <cstdio>
 #include <optional>
+#include <thread>
 #include <vector>
 
 #include "pipit_config.h"
 #include "server/c_api/c_api.h"
 #include "server/config/config.h"
 #include "server/parts/built_parts.h"
+#include "transport/platform/process.h"
 
 namespace pipit::c {
 
@@ -38,7 +40,8 @@ int fail(pipit_error* err, const char* call, const Error& error) {
 }
 
 int invalid(pipit_error* err, const char* call, const char* text) {
-  return fail(err, call, {Errc::invalid_argument, 0, call, text});
+  return fail(err, call,
+              {text == kClosedHandle ? Errc::closed : Errc::invalid_argument, 0, call, text});
 }
 
 const char* fault_of(const void* handle, bool has_callback,
@@ -48,6 +51,10 @@ const char* fault_of(const void* handle, bool has_callback,
   for (const pipit_str text : texts)
     if (broken(text)) return kBroken;
   return nullptr;
+}
+
+const char* fault_of(const Pin& handle, bool has_callback, std::initializer_list<pipit_str> texts) {
+  return handle == nullptr ? handle.fault() : fault_of(&handle, has_callback, texts);
 }
 
 bool read_metadata(const pipit_pair* pairs, size_t count, std::map<std::string, std::string>& out) {
@@ -66,7 +73,8 @@ OnResult<void>::Function reporting(pipit_on_code on_done, const Context& context
 OnResult<Subscription>::Function reporting(pipit_on_sub on_done, const Context& context) {
   return [on_done, context](Result<Subscription> sub) {
     const auto code = code_of(sub);
-    on_done(context.get(), code, code == 0 ? new pipit_sub{std::move(sub).value()} : nullptr);
+    on_done(context.get(), code,
+            code == 0 ? make_handle(pipit_sub{std::move(sub).value()}) : nullptr);
   };
 }
 
@@ -129,9 +137,10 @@ std::optional<int> port_by_name(const Server& server, std::string_view name) {
 // parse_options() or load_options().
 using ReadConfig = Result<Options> (*)(std::string_view);
 
-int reload_server(const char* call, pipit_server* server, pipit_str config, pipit_error* err,
+int reload_server(const char* call, pipit_server* handle, pipit_str config, pipit_error* err,
                   ReadConfig read) {
-  if (server == nullptr) return invalid(err, call, kNullHandle);
+  const Pinned server(handle);
+  if (server == nullptr) return invalid(err, call, server.fault());
   if (broken(config)) return invalid(err, call, kBroken);
   auto options = read(view(config));
   if (!options.ok()) return fail(err, call, options.error());
@@ -167,7 +176,8 @@ int open_server(const char* call, uint32_t abi, pipit_str config, const pipit_ho
       return invalid(err, call, fault);
   auto server = Server::create_with(std::move(options).value(), *parts);
   if (!server.ok()) return fail(err, call, server.error());
-  *out = new pipit_server{std::move(server).value()};
+  *out = make_handle(
+      pipit_server{std::move(server).value(), given.loop != nullptr ? net::process_id() : 0});
   return 0;
 }
 
@@ -248,49 +258,65 @@ int pipit_server_open_with_parts(uint32_t abi, pipit_str config, const pipit_hoo
   return open_server(__func__, abi, config, hooks, login, list, out, err);
 }
 
-int pipit_server_start(pipit_server* server, pipit_error* err) {
-  if (server == nullptr) return invalid(err, __func__, kNullHandle);
+int pipit_server_start(pipit_server* handle, pipit_error* err) {
+  const Pinned server(handle);
+  if (server == nullptr) return invalid(err, __func__, server.fault());
   return answer(err, __func__, server->server->start());
 }
 
-int pipit_server_lame_duck(pipit_server* server, pipit_on_done done, void* ctx,
+int pipit_server_lame_duck(pipit_server* handle, pipit_on_done done, void* ctx,
                            pipit_release release, pipit_error* err) {
+  const Pinned server(handle);
   const Context context(ctx, release);
-  if (server == nullptr) return invalid(err, __func__, kNullHandle);
+  if (server == nullptr) return invalid(err, __func__, server.fault());
   server->server->lame_duck(done_callback(done, context));
   return 0;
 }
 
-int pipit_server_stop(pipit_server* server, pipit_error* err) {
-  if (server == nullptr) return invalid(err, __func__, kNullHandle);
+int pipit_server_stop(pipit_server* handle, pipit_error* err) {
+  const Pinned server(handle);
+  if (server == nullptr) return invalid(err, __func__, server.fault());
   server->server->stop();
   return 0;
 }
 
-int pipit_server_stop_then(pipit_server* server, pipit_on_done done, void* ctx,
+int pipit_server_stop_then(pipit_server* handle, pipit_on_done done, void* ctx,
                            pipit_release release, pipit_error* err) {
+  const Pinned server(handle);
   const Context context(ctx, release);
-  if (server == nullptr) return invalid(err, __func__, kNullHandle);
+  if (server == nullptr) return invalid(err, __func__, server.fault());
   server->server->stop(done_callback(done, context));
   return 0;
 }
 
-void pipit_server_close(pipit_server* server) { delete server; }
+void pipit_server_close(pipit_server* handle) {
+  const Pinned server(handle);
+  if (!server.close() || !server.is_shared()) return;
+  // The last call that uses the server destroys it, but it has to stop now.
+  if (server->loop_pid != net::process_id()) return server->server->stop();
+  // Only the loop's thread may destroy this one.
+  while (server.is_shared()) std::this_thread::sleep_for(std::chrono::milliseconds(1));
+}
 
-uint16_t pipit_server_client_port(const pipit_server* server) {
+uint16_t pipit_server_client_port(const pipit_server* handle) {
+  const Pinned server(handle);
   return server == nullptr ? uint16_t{0} : static_cast<uint16_t>(server->server->client_port());
 }
-uint16_t pipit_server_websocket_port(const pipit_server* server) {
+uint16_t pipit_server_websocket_port(const pipit_server* handle) {
+  const Pinned server(handle);
   return server == nullptr ? uint16_t{0} : static_cast<uint16_t>(server->server->websocket_port());
 }
-uint16_t pipit_server_monitor_port(const pipit_server* server) {
+uint16_t pipit_server_monitor_port(const pipit_server* handle) {
+  const Pinned server(handle);
   return server == nullptr ? uint16_t{0} : static_cast<uint16_t>(server->server->monitor_port());
 }
-uint16_t pipit_server_leafnode_port(const pipit_server* server) {
+uint16_t pipit_server_leafnode_port(const pipit_server* handle) {
+  const Pinned server(handle);
   return server == nullptr ? uint16_t{0} : static_cast<uint16_t>(server->server->leafnode_port());
 }
 
-int pipit_server_port(const pipit_server* server, pipit_str name, uint16_t* out, pipit_error* err) {
+int pipit_server_port(const pipit_server* handle, pipit_str name, uint16_t* out, pipit_error* err) {
+  const Pinned server(handle);
   if (out == nullptr) return invalid(err, __func__, kNullOut);
   *out = 0;
   if (const char* fault = fault_of(server, true, {name})) return invalid(err, __func__, fault);
@@ -303,16 +329,18 @@ int pipit_server_port(const pipit_server* server, pipit_str name, uint16_t* out,
   return 0;
 }
 
-int pipit_server_disconnect(pipit_server* server, uint64_t cid, pipit_error* err) {
-  if (server == nullptr) return invalid(err, __func__, kNullHandle);
+int pipit_server_disconnect(pipit_server* handle, uint64_t cid, pipit_error* err) {
+  const Pinned server(handle);
+  if (server == nullptr) return invalid(err, __func__, server.fault());
   server->server->disconnect(cid);
   return 0;
 }
 
-int pipit_server_leafnodes(pipit_server* server, pipit_on_leafnodes done, void* ctx,
+int pipit_server_leafnodes(pipit_server* handle, pipit_on_leafnodes done, void* ctx,
                            pipit_release release, pipit_error* err) {
+  const Pinned server(handle);
   const Context context(ctx, release);
-  if (server == nullptr) return invalid(err, __func__, kNullHandle);
+  if (server == nullptr) return invalid(err, __func__, server.fault());
   if (done == nullptr) return invalid(err, __func__, kNullCallback);
   server->server->leafnodes([done, context](const std::vector<LeafnodeInfo>& all) {
     std::vector<pipit_leafnode> list;
@@ -326,9 +354,10 @@ int pipit_server_leafnodes(pipit_server* server, pipit_on_leafnodes done, void* 
   });
   return 0;
 }
-int pipit_server_outboxes(pipit_server* server, pipit_on_outboxes done, void* ctx,
+int pipit_server_outboxes(pipit_server* handle, pipit_on_outboxes done, void* ctx,
                           pipit_error* err) {
-  if (server == nullptr) return invalid(err, __func__, kNullHandle);
+  const Pinned server(handle);
+  if (server == nullptr) return invalid(err, __func__, server.fault());
   if (done == nullptr) return invalid(err, __func__, kNullCallback);
   const std::vector<OutboxInfo> all = server->server->outboxes();
   std::vector<pipit_outbox> list;
@@ -338,13 +367,15 @@ int pipit_server_outboxes(pipit_server* server, pipit_on_outboxes done, void* ct
   done(ctx, list.data(), list.size());
   return 0;
 }
-pipit_str pipit_server_id(const pipit_server* server) {
+pipit_str pipit_server_id(const pipit_server* handle) {
+  const Pinned server(handle);
   return server == nullptr ? pipit_str{nullptr, 0} : str(server->server->id());
 }
 
-int pipit_server_adopt(pipit_server* server, pipit_socket fd, pipit_str read_already, int handover,
+int pipit_server_adopt(pipit_server* handle, pipit_socket fd, pipit_str read_already, int handover,
                        pipit_error* err) {
-  if (server == nullptr) return invalid(err, __func__, kNullHandle);
+  const Pinned server(handle);
+  if (server == nullptr) return invalid(err, __func__, server.fault());
   if (broken(read_already)) return invalid(err, __func__, kBroken);
   if (handover != PIPIT_HANDOVER_NATS && handover != PIPIT_HANDOVER_WEBSOCKET)
     return invalid(err, __func__, "invalid value for `handover`");
@@ -362,18 +393,22 @@ int pipit_server_reload_file(pipit_server* server, pipit_str path, pipit_error* 
   return reload_server(__func__, server, path, err, load_options);
 }
 
-int pipit_server_reload_certificates(pipit_server* server, pipit_error* err) {
-  if (server == nullptr) return invalid(err, __func__, kNullHandle);
+int pipit_server_reload_certificates(pipit_server* handle, pipit_error* err) {
+  const Pinned server(handle);
+  if (server == nullptr) return invalid(err, __func__, server.fault());
   return answer(err, __func__, server->server->reload_certificates());
 }
 
-int pipit_server_fd(const pipit_server* server) {
+int pipit_server_fd(const pipit_server* handle) {
+  const Pinned server(handle);
   return server == nullptr ? -1 : server->server->fd();
 }
-int64_t pipit_server_timeout(const pipit_server* server) {
+int64_t pipit_server_timeout(const pipit_server* handle) {
+  const Pinned server(handle);
   return server == nullptr ? -1 : int64_t{server->server->timeout().count()};
 }
-int pipit_server_poll(pipit_server* server, pipit_error* err) {
-  if (server == nullptr) return invalid(err, __func__, kNullHandle);
+int pipit_server_poll(pipit_server* handle, pipit_error* err) {
+  const Pinned server(handle);
+  if (server == nullptr) return invalid(err, __func__, server.fault());
   return answer(err, __func__, server->server->poll());
 }

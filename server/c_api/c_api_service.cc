@@ -11,7 +11,7 @@ struct pipit_service_group {
 };
 struct pipit_service {
   pipit::Service service;
-  pipit_service_group root{service};
+  const pipit_service_group* root;  // a handle
 };
 struct pipit_service_request {
   pipit::ServiceRequest request;
@@ -34,13 +34,14 @@ constexpr const char* kNullServiceConfig = "the configuration is null";
 
 }  // namespace
 
-int pipit_service_create(pipit_client* client, const pipit_service_config* config,
+int pipit_service_create(pipit_client* handle, const pipit_service_config* config,
                          pipit_on_end on_end, void* ctx, pipit_release release, pipit_service** out,
                          pipit_error* err) {
+  const Pinned client(handle);
   const Context context(ctx, release);
   if (out == nullptr) return invalid(err, __func__, kNullOut);
   *out = nullptr;
-  if (client == nullptr) return invalid(err, __func__, kNullHandle);
+  if (client == nullptr) return invalid(err, __func__, client.fault());
   if (config == nullptr) return invalid(err, __func__, kNullServiceConfig);
   ServiceConfig wanted;
   if (broken(config->name) || broken(config->version) || broken(config->description) ||
@@ -55,39 +56,50 @@ int pipit_service_create(pipit_client* client, const pipit_service_config* confi
   wanted.on_end = end_callback(on_end, context, __func__);
   auto service = Service::create(*client->client, wanted);
   if (!service.ok()) return fail(err, __func__, service.error());
-  *out = new pipit_service{std::move(service).value()};
+  const auto* const root = make_handle(pipit_service_group{service.value()});
+  *out = make_handle(pipit_service{std::move(service).value(), root});
   return 0;
 }
 
-void pipit_service_close(pipit_service* service) { delete service; }
+void pipit_service_close(pipit_service* handle) {
+  const Pinned service(handle);
+  if (service == nullptr) return;
+  service->service.stop();  // first, so that a running handler still gets its id and statistics
+  Pin(service->root).close();
+  service.close();
+}
 
-pipit_str pipit_service_id(const pipit_service* service) {
+pipit_str pipit_service_id(const pipit_service* handle) {
+  const Pinned service(handle);
   return service == nullptr ? pipit_str{} : str(service->service.id());
 }
 
-const pipit_service_group* pipit_service_root(const pipit_service* service) {
-  return service == nullptr ? nullptr : &service->root;
+const pipit_service_group* pipit_service_root(const pipit_service* handle) {
+  const Pinned service(handle);
+  return service == nullptr ? nullptr : service->root;
 }
 
-int pipit_service_add_group(const pipit_service_group* parent, pipit_str prefix,
+int pipit_service_add_group(const pipit_service_group* handle, pipit_str prefix,
                             pipit_str queue_group, int no_queue_group, pipit_service_group** out,
                             pipit_error* err) {
+  const Pinned parent(handle);
   if (out == nullptr) return invalid(err, __func__, kNullOut);
   *out = nullptr;
-  if (parent == nullptr) return invalid(err, __func__, kNullHandle);
+  if (parent == nullptr) return invalid(err, __func__, parent.fault());
   if (broken(prefix) || broken(queue_group)) return invalid(err, __func__, kBroken);
-  *out = new pipit_service_group{
-      parent->group.add_group(view(prefix), queue_group_of(queue_group, no_queue_group))};
+  *out = make_handle(pipit_service_group{
+      parent->group.add_group(view(prefix), queue_group_of(queue_group, no_queue_group))});
   return 0;
 }
 
-void pipit_service_group_free(pipit_service_group* group) { delete group; }
+void pipit_service_group_free(pipit_service_group* handle) { Pin(handle).close(); }
 
-int pipit_service_add_endpoint(const pipit_service_group* group,
+int pipit_service_add_endpoint(const pipit_service_group* handle,
                                const pipit_endpoint_config* config, pipit_on_request on_request,
                                void* ctx, pipit_release release, pipit_error* err) {
+  const Pinned group(handle);
   const Context context(ctx, release);
-  if (group == nullptr) return invalid(err, __func__, kNullHandle);
+  if (group == nullptr) return invalid(err, __func__, group.fault());
   if (config == nullptr) return invalid(err, __func__, kNullServiceConfig);
   if (on_request == nullptr) return invalid(err, __func__, kNullCallback);
   EndpointConfig wanted;
@@ -139,9 +151,10 @@ int pipit_service_respond_error(const pipit_service_request* request, int code,
 
 void pipit_service_request_free(pipit_service_request* request) { delete request; }
 
-int pipit_service_stats(const pipit_service* service, pipit_on_endpoint_stats on_stats, void* ctx,
+int pipit_service_stats(const pipit_service* handle, pipit_on_endpoint_stats on_stats, void* ctx,
                         pipit_error* err) {
-  if (service == nullptr) return invalid(err, __func__, kNullHandle);
+  const Pinned service(handle);
+  if (service == nullptr) return invalid(err, __func__, service.fault());
   if (on_stats == nullptr) return invalid(err, __func__, kNullCallback);
   for (const EndpointStats& each : service->service.stats()) {
     const pipit_endpoint_stats stats{
@@ -152,32 +165,37 @@ int pipit_service_stats(const pipit_service* service, pipit_on_endpoint_stats on
   return 0;
 }
 
-int pipit_service_reset_stats(pipit_service* service, pipit_error* err) {
-  if (service == nullptr) return invalid(err, __func__, kNullHandle);
+int pipit_service_reset_stats(pipit_service* handle, pipit_error* err) {
+  const Pinned service(handle);
+  if (service == nullptr) return invalid(err, __func__, service.fault());
   service->service.reset_stats();
   return 0;
 }
 
-int pipit_service_stop(pipit_service* service, pipit_error* err) {
-  if (service == nullptr) return invalid(err, __func__, kNullHandle);
+int pipit_service_stop(pipit_service* handle, pipit_error* err) {
+  const Pinned service(handle);
+  if (service == nullptr) return invalid(err, __func__, service.fault());
   service->service.stop();
   return 0;
 }
 
-int pipit_service_drain(pipit_service* service, int64_t timeout_ms, pipit_error* err) {
-  if (service == nullptr) return invalid(err, __func__, kNullHandle);
+int pipit_service_drain(pipit_service* handle, int64_t timeout_ms, pipit_error* err) {
+  const Pinned service(handle);
+  if (service == nullptr) return invalid(err, __func__, service.fault());
   return answer(err, __func__, service->service.drain(milliseconds(timeout_ms)));
 }
 
-int pipit_service_drain_then(pipit_service* service, int64_t timeout_ms, pipit_on_code on_done,
+int pipit_service_drain_then(pipit_service* handle, int64_t timeout_ms, pipit_on_code on_done,
                              void* ctx, pipit_release release, pipit_error* err) {
+  const Pinned service(handle);
   const Context context(ctx, release);
-  if (service == nullptr) return invalid(err, __func__, kNullHandle);
+  if (service == nullptr) return invalid(err, __func__, service.fault());
   if (on_done == nullptr) return invalid(err, __func__, kNullCallback);
   return answer(err, __func__,
                 service->service.drain(milliseconds(timeout_ms), reporting(on_done, context)));
 }
 
-int pipit_service_stopped(const pipit_service* service) {
+int pipit_service_stopped(const pipit_service* handle) {
+  const Pinned service(handle);
   return service == nullptr || service->service.stopped() ? 1 : 0;
 }

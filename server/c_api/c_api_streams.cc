@@ -133,9 +133,9 @@ std::function<void(Result<T>)> reporting_one(void (*on_done)(void*, int, const I
 }
 
 // Reads the arguments that both forms of publishing have. Returns null, or an error text.
-const char* read_publish(const pipit_client* client, const pipit_msg* msg,
+const char* read_publish(const Pinned<pipit_client>& client, const pipit_msg* msg,
                          const pipit_publish_options* from, PublishOptions& options) {
-  if (client == nullptr) return kNullHandle;
+  if (client == nullptr) return client.fault();
   if (msg == nullptr) return "the message is null";
   if (broken(*msg)) return kBroken;
   if (msg->reply.len > 0) return "`reply` must be empty, because the client chooses the inbox";
@@ -153,19 +153,20 @@ const char* read_publish(const pipit_client* client, const pipit_msg* msg,
 
 pipit_pub_ack ack_of(const PubAck& ack) { return {ack.seq, ack.duplicate ? 1 : 0}; }
 
-int consume(const char* call, pipit_client* client, pipit_str stream, pipit_str name,
+int consume(const char* call, pipit_client* handle, pipit_str stream, pipit_str name,
             const pipit_consume_options& options, pipit_on_msg on_msg, pipit_on_end on_end,
             const Context& context, pipit_sub** out, pipit_error* err) {
+  const Pinned client(handle);
   if (out == nullptr) return invalid(err, call, kNullOut);
   *out = nullptr;
-  if (client == nullptr) return invalid(err, call, kNullHandle);
+  if (client == nullptr) return invalid(err, call, client.fault());
   if (on_msg == nullptr) return invalid(err, call, kNullCallback);
   if (broken(stream) || broken(name)) return invalid(err, call, kBroken);
   auto sub = streams_of(client).consume(view(stream), view(name),
                                         {options.max_messages, end_callback(on_end, context, call)},
                                         message_callback(on_msg, context));
   if (!sub.ok()) return fail(err, call, sub.error());
-  *out = new pipit_sub{std::move(sub).value()};
+  *out = make_handle(pipit_sub{std::move(sub).value()});
   return 0;
 }
 
@@ -185,19 +186,21 @@ MessageView view_of(const StoredMessage& stored) {
 
 }  // namespace
 
-int pipit_stream_create(pipit_client* client, const pipit_stream_config* config, int64_t timeout_ms,
+int pipit_stream_create(pipit_client* handle, const pipit_stream_config* config, int64_t timeout_ms,
                         pipit_stream_info* out, pipit_error* err) {
-  if (client == nullptr || config == nullptr) return invalid(err, __func__, kNullHandle);
+  const Pinned client(handle);
+  if (client == nullptr || config == nullptr) return invalid(err, __func__, client.fault());
   StreamConfig wanted;
   if (const char* fault = read_config(*config, wanted)) return invalid(err, __func__, fault);
   return give(err, __func__, streams_of(client, timeout_ms).create_stream(wanted), out);
 }
 
-int pipit_stream_create_then(pipit_client* client, const pipit_stream_config* config,
+int pipit_stream_create_then(pipit_client* handle, const pipit_stream_config* config,
                              int64_t timeout_ms, pipit_on_code on_created, void* ctx,
                              pipit_release release, pipit_error* err) {
+  const Pinned client(handle);
   const Context context(ctx, release);
-  if (client == nullptr || config == nullptr) return invalid(err, __func__, kNullHandle);
+  if (client == nullptr || config == nullptr) return invalid(err, __func__, client.fault());
   if (on_created == nullptr) return invalid(err, __func__, kNullCallback);
   StreamConfig wanted;
   if (const char* fault = read_config(*config, wanted)) return invalid(err, __func__, fault);
@@ -208,9 +211,10 @@ int pipit_stream_create_then(pipit_client* client, const pipit_stream_config* co
                     }));
 }
 
-int pipit_stream_update(pipit_client* client, const pipit_stream_config* config, int64_t timeout_ms,
+int pipit_stream_update(pipit_client* handle, const pipit_stream_config* config, int64_t timeout_ms,
                         pipit_stream_info* out, pipit_error* err) {
-  if (client == nullptr || config == nullptr) return invalid(err, __func__, kNullHandle);
+  const Pinned client(handle);
+  if (client == nullptr || config == nullptr) return invalid(err, __func__, client.fault());
   if (broken(config->name)) return invalid(err, __func__, kBroken);
   JetStream streams = streams_of(client, timeout_ms);
   auto now = streams.stream(view(config->name));
@@ -220,16 +224,18 @@ int pipit_stream_update(pipit_client* client, const pipit_stream_config* config,
   return give(err, __func__, streams.update_stream(wanted), out);
 }
 
-int pipit_stream_get(pipit_client* client, pipit_str name, int64_t timeout_ms,
+int pipit_stream_get(pipit_client* handle, pipit_str name, int64_t timeout_ms,
                      pipit_stream_info* out, pipit_error* err) {
-  if (client == nullptr) return invalid(err, __func__, kNullHandle);
+  const Pinned client(handle);
+  if (client == nullptr) return invalid(err, __func__, client.fault());
   if (broken(name)) return invalid(err, __func__, kBroken);
   return give(err, __func__, streams_of(client, timeout_ms).stream(view(name)), out);
 }
 
-int pipit_stream_list(pipit_client* client, pipit_str subject, int64_t timeout_ms,
+int pipit_stream_list(pipit_client* handle, pipit_str subject, int64_t timeout_ms,
                       pipit_on_stream on_stream, void* ctx, pipit_error* err) {
-  if (client == nullptr) return invalid(err, __func__, kNullHandle);
+  const Pinned client(handle);
+  if (client == nullptr) return invalid(err, __func__, client.fault());
   if (on_stream == nullptr) return invalid(err, __func__, kNullCallback);
   if (broken(subject)) return invalid(err, __func__, kBroken);
   const auto streams = streams_of(client, timeout_ms).streams(view(subject));
@@ -241,16 +247,18 @@ int pipit_stream_list(pipit_client* client, pipit_str subject, int64_t timeout_m
   return 0;
 }
 
-int pipit_stream_delete(pipit_client* client, pipit_str name, int64_t timeout_ms,
+int pipit_stream_delete(pipit_client* handle, pipit_str name, int64_t timeout_ms,
                         pipit_error* err) {
-  if (client == nullptr) return invalid(err, __func__, kNullHandle);
+  const Pinned client(handle);
+  if (client == nullptr) return invalid(err, __func__, client.fault());
   if (broken(name)) return invalid(err, __func__, kBroken);
   return answer(err, __func__, streams_of(client, timeout_ms).delete_stream(view(name)));
 }
 
-int pipit_stream_purge(pipit_client* client, pipit_str name, pipit_str subject, uint64_t keep,
+int pipit_stream_purge(pipit_client* handle, pipit_str name, pipit_str subject, uint64_t keep,
                        int64_t timeout_ms, uint64_t* purged, pipit_error* err) {
-  if (client == nullptr) return invalid(err, __func__, kNullHandle);
+  const Pinned client(handle);
+  if (client == nullptr) return invalid(err, __func__, client.fault());
   if (broken(name) || broken(subject)) return invalid(err, __func__, kBroken);
   const auto done =
       streams_of(client, timeout_ms).purge(view(name), {std::string(view(subject)), 0, keep});
@@ -259,9 +267,10 @@ int pipit_stream_purge(pipit_client* client, pipit_str name, pipit_str subject, 
   return 0;
 }
 
-int pipit_stream_publish(pipit_client* client, const pipit_msg* msg,
+int pipit_stream_publish(pipit_client* handle, const pipit_msg* msg,
                          const pipit_publish_options* options, int64_t timeout_ms,
                          pipit_pub_ack* out, pipit_error* err) {
+  const Pinned client(handle);
   PublishOptions wanted;
   if (const char* fault = read_publish(client, msg, options, wanted))
     return invalid(err, __func__, fault);
@@ -272,10 +281,11 @@ int pipit_stream_publish(pipit_client* client, const pipit_msg* msg,
   return 0;
 }
 
-int pipit_stream_publish_then(pipit_client* client, const pipit_msg* msg,
+int pipit_stream_publish_then(pipit_client* handle, const pipit_msg* msg,
                               const pipit_publish_options* options, int64_t timeout_ms,
                               pipit_on_ack on_ack, void* ctx, pipit_release release,
                               pipit_error* err) {
+  const Pinned client(handle);
   const Context context(ctx, release);
   PublishOptions wanted;
   if (const char* fault = read_publish(client, msg, options, wanted))
@@ -291,12 +301,13 @@ int pipit_stream_publish_then(pipit_client* client, const pipit_msg* msg,
                              }));
 }
 
-int pipit_stream_message(pipit_client* client, pipit_str name, uint64_t seq, pipit_str subject,
+int pipit_stream_message(pipit_client* handle, pipit_str name, uint64_t seq, pipit_str subject,
                          int64_t timeout_ms, pipit_kept** out, uint64_t* seq_out,
                          int64_t* stored_ns, pipit_error* err) {
+  const Pinned client(handle);
   if (out == nullptr) return invalid(err, __func__, kNullOut);
   *out = nullptr;
-  if (client == nullptr) return invalid(err, __func__, kNullHandle);
+  if (client == nullptr) return invalid(err, __func__, client.fault());
   if (broken(name) || broken(subject)) return invalid(err, __func__, kBroken);
   JetStream streams = streams_of(client, timeout_ms);
   const auto got =
@@ -309,10 +320,11 @@ int pipit_stream_message(pipit_client* client, pipit_str name, uint64_t seq, pip
   return 0;
 }
 
-int pipit_consumer_create(pipit_client* client, pipit_str stream,
+int pipit_consumer_create(pipit_client* handle, pipit_str stream,
                           const pipit_consumer_config* config, int64_t timeout_ms,
                           pipit_consumer_info* out, pipit_error* err) {
-  if (client == nullptr || config == nullptr) return invalid(err, __func__, kNullHandle);
+  const Pinned client(handle);
+  if (client == nullptr || config == nullptr) return invalid(err, __func__, client.fault());
   ConsumerConfig wanted;
   if (const char* fault = read_config(stream, *config, wanted))
     return invalid(err, __func__, fault);
@@ -320,12 +332,13 @@ int pipit_consumer_create(pipit_client* client, pipit_str stream,
               out);
 }
 
-int pipit_consumer_create_then(pipit_client* client, pipit_str stream,
+int pipit_consumer_create_then(pipit_client* handle, pipit_str stream,
                                const pipit_consumer_config* config, int64_t timeout_ms,
                                pipit_on_code on_created, void* ctx, pipit_release release,
                                pipit_error* err) {
+  const Pinned client(handle);
   const Context context(ctx, release);
-  if (client == nullptr || config == nullptr) return invalid(err, __func__, kNullHandle);
+  if (client == nullptr || config == nullptr) return invalid(err, __func__, client.fault());
   if (on_created == nullptr) return invalid(err, __func__, kNullCallback);
   ConsumerConfig wanted;
   if (const char* fault = read_config(stream, *config, wanted))
@@ -338,17 +351,19 @@ int pipit_consumer_create_then(pipit_client* client, pipit_str stream,
                                      }));
 }
 
-int pipit_consumer_get(pipit_client* client, pipit_str stream, pipit_str name, int64_t timeout_ms,
+int pipit_consumer_get(pipit_client* handle, pipit_str stream, pipit_str name, int64_t timeout_ms,
                        pipit_consumer_info* out, pipit_error* err) {
-  if (client == nullptr) return invalid(err, __func__, kNullHandle);
+  const Pinned client(handle);
+  if (client == nullptr) return invalid(err, __func__, client.fault());
   if (broken(stream) || broken(name)) return invalid(err, __func__, kBroken);
   return give(err, __func__, streams_of(client, timeout_ms).consumer(view(stream), view(name)),
               out);
 }
 
-int pipit_consumer_list(pipit_client* client, pipit_str stream, int64_t timeout_ms,
+int pipit_consumer_list(pipit_client* handle, pipit_str stream, int64_t timeout_ms,
                         pipit_on_consumer on_consumer, void* ctx, pipit_error* err) {
-  if (client == nullptr) return invalid(err, __func__, kNullHandle);
+  const Pinned client(handle);
+  if (client == nullptr) return invalid(err, __func__, client.fault());
   if (on_consumer == nullptr) return invalid(err, __func__, kNullCallback);
   if (broken(stream)) return invalid(err, __func__, kBroken);
   const auto consumers = streams_of(client, timeout_ms).consumers(view(stream));
@@ -360,19 +375,21 @@ int pipit_consumer_list(pipit_client* client, pipit_str stream, int64_t timeout_
   return 0;
 }
 
-int pipit_consumer_delete(pipit_client* client, pipit_str stream, pipit_str name,
+int pipit_consumer_delete(pipit_client* handle, pipit_str stream, pipit_str name,
                           int64_t timeout_ms, pipit_error* err) {
-  if (client == nullptr) return invalid(err, __func__, kNullHandle);
+  const Pinned client(handle);
+  if (client == nullptr) return invalid(err, __func__, client.fault());
   if (broken(stream) || broken(name)) return invalid(err, __func__, kBroken);
   return answer(err, __func__,
                 streams_of(client, timeout_ms).delete_consumer(view(stream), view(name)));
 }
 
-int pipit_consumer_fetch(pipit_client* client, pipit_str stream, pipit_str name, size_t most,
+int pipit_consumer_fetch(pipit_client* handle, pipit_str stream, pipit_str name, size_t most,
                          int64_t timeout_ms, pipit_kept** out, size_t* count, pipit_error* err) {
+  const Pinned client(handle);
   if (out == nullptr || count == nullptr) return invalid(err, __func__, kNullOut);
   *count = 0;
-  if (client == nullptr) return invalid(err, __func__, kNullHandle);
+  if (client == nullptr) return invalid(err, __func__, client.fault());
   if (broken(stream) || broken(name)) return invalid(err, __func__, kBroken);
   auto got = streams_of(client).fetch(view(stream), view(name), most, milliseconds(timeout_ms));
   if (!got.ok()) return fail(err, __func__, got.error());
@@ -396,9 +413,10 @@ int pipit_consumer_consume_with(pipit_client* client, pipit_str stream, pipit_st
                  Context(ctx, release), out, err);
 }
 
-int pipit_ack(pipit_client* client, const pipit_msg* msg, int verdict, int64_t delay_ns,
+int pipit_ack(pipit_client* handle, const pipit_msg* msg, int verdict, int64_t delay_ns,
               pipit_error* err) {
-  if (client == nullptr || msg == nullptr) return invalid(err, __func__, kNullHandle);
+  const Pinned client(handle);
+  if (client == nullptr || msg == nullptr) return invalid(err, __func__, client.fault());
   if (broken(*msg)) return invalid(err, __func__, kBroken);
   JetStream streams(*client->client);
   const MessageView message = view_of(*msg);
@@ -416,9 +434,10 @@ int pipit_ack(pipit_client* client, const pipit_msg* msg, int verdict, int64_t d
   }
 }
 
-int pipit_ack_wait(pipit_client* client, const pipit_msg* msg, int64_t timeout_ms,
+int pipit_ack_wait(pipit_client* handle, const pipit_msg* msg, int64_t timeout_ms,
                    pipit_error* err) {
-  if (client == nullptr || msg == nullptr) return invalid(err, __func__, kNullHandle);
+  const Pinned client(handle);
+  if (client == nullptr || msg == nullptr) return invalid(err, __func__, client.fault());
   if (broken(*msg)) return invalid(err, __func__, kBroken);
   return answer(err, __func__, streams_of(client, timeout_ms).ack_and_wait(view_of(*msg)));
 }
@@ -440,9 +459,10 @@ int pipit_delivery_of(const pipit_msg* msg, pipit_delivery* out, pipit_error* er
   return 0;
 }
 
-int pipit_stream_get_then(pipit_client* client, pipit_str name, int64_t timeout_ms,
+int pipit_stream_get_then(pipit_client* handle, pipit_str name, int64_t timeout_ms,
                           pipit_on_streams on_done, void* ctx, pipit_release release,
                           pipit_error* err) {
+  const Pinned client(handle);
   const Context context(ctx, release);
   if (const char* fault = fault_of(client, on_done != nullptr, {name}))
     return invalid(err, __func__, fault);
@@ -451,9 +471,10 @@ int pipit_stream_get_then(pipit_client* client, pipit_str name, int64_t timeout_
                     .stream(view(name), reporting_one<StreamInfo>(on_done, context)));
 }
 
-int pipit_stream_update_then(pipit_client* client, const pipit_stream_config* config,
+int pipit_stream_update_then(pipit_client* handle, const pipit_stream_config* config,
                              int64_t timeout_ms, pipit_on_streams on_done, void* ctx,
                              pipit_release release, pipit_error* err) {
+  const Pinned client(handle);
   const Context context(ctx, release);
   if (const char* fault = fault_of(client, on_done != nullptr, {}))
     return invalid(err, __func__, fault);
@@ -479,9 +500,10 @@ int pipit_stream_update_then(pipit_client* client, const pipit_stream_config* co
   return answer(err, __func__, streams.stream(texts.name, update));
 }
 
-int pipit_stream_list_then(pipit_client* client, pipit_str subject, int64_t timeout_ms,
+int pipit_stream_list_then(pipit_client* handle, pipit_str subject, int64_t timeout_ms,
                            pipit_on_streams on_done, void* ctx, pipit_release release,
                            pipit_error* err) {
+  const Pinned client(handle);
   const Context context(ctx, release);
   if (const char* fault = fault_of(client, on_done != nullptr, {subject}))
     return invalid(err, __func__, fault);
@@ -491,9 +513,10 @@ int pipit_stream_list_then(pipit_client* client, pipit_str subject, int64_t time
           .streams(view(subject), reporting_list<StreamInfo>(on_done, context, kInfoWithName)));
 }
 
-int pipit_stream_delete_then(pipit_client* client, pipit_str name, int64_t timeout_ms,
+int pipit_stream_delete_then(pipit_client* handle, pipit_str name, int64_t timeout_ms,
                              pipit_on_code on_done, void* ctx, pipit_release release,
                              pipit_error* err) {
+  const Pinned client(handle);
   const Context context(ctx, release);
   if (const char* fault = fault_of(client, on_done != nullptr, {name}))
     return invalid(err, __func__, fault);
@@ -502,9 +525,10 @@ int pipit_stream_delete_then(pipit_client* client, pipit_str name, int64_t timeo
       streams_of(client, timeout_ms).delete_stream(view(name), reporting(on_done, context)));
 }
 
-int pipit_stream_purge_then(pipit_client* client, pipit_str name, pipit_str subject, uint64_t keep,
+int pipit_stream_purge_then(pipit_client* handle, pipit_str name, pipit_str subject, uint64_t keep,
                             int64_t timeout_ms, pipit_on_count on_done, void* ctx,
                             pipit_release release, pipit_error* err) {
+  const Pinned client(handle);
   const Context context(ctx, release);
   if (const char* fault = fault_of(client, on_done != nullptr, {name, subject}))
     return invalid(err, __func__, fault);
@@ -514,9 +538,10 @@ int pipit_stream_purge_then(pipit_client* client, pipit_str name, pipit_str subj
           .purge(view(name), {std::string(view(subject)), 0, keep}, reporting(on_done, context)));
 }
 
-int pipit_stream_message_then(pipit_client* client, pipit_str name, uint64_t seq, pipit_str subject,
+int pipit_stream_message_then(pipit_client* handle, pipit_str name, uint64_t seq, pipit_str subject,
                               int64_t timeout_ms, pipit_on_stored on_done, void* ctx,
                               pipit_release release, pipit_error* err) {
+  const Pinned client(handle);
   const Context context(ctx, release);
   if (const char* fault = fault_of(client, on_done != nullptr, {name, subject}))
     return invalid(err, __func__, fault);
@@ -533,9 +558,10 @@ int pipit_stream_message_then(pipit_client* client, pipit_str name, uint64_t seq
                         : streams.last_message(view(name), view(subject), report));
 }
 
-int pipit_consumer_get_then(pipit_client* client, pipit_str stream, pipit_str name,
+int pipit_consumer_get_then(pipit_client* handle, pipit_str stream, pipit_str name,
                             int64_t timeout_ms, pipit_on_consumers on_done, void* ctx,
                             pipit_release release, pipit_error* err) {
+  const Pinned client(handle);
   const Context context(ctx, release);
   if (const char* fault = fault_of(client, on_done != nullptr, {stream, name}))
     return invalid(err, __func__, fault);
@@ -545,9 +571,10 @@ int pipit_consumer_get_then(pipit_client* client, pipit_str stream, pipit_str na
           .consumer(view(stream), view(name), reporting_one<ConsumerInfo>(on_done, context)));
 }
 
-int pipit_consumer_list_then(pipit_client* client, pipit_str stream, int64_t timeout_ms,
+int pipit_consumer_list_then(pipit_client* handle, pipit_str stream, int64_t timeout_ms,
                              pipit_on_consumers on_done, void* ctx, pipit_release release,
                              pipit_error* err) {
+  const Pinned client(handle);
   const Context context(ctx, release);
   if (const char* fault = fault_of(client, on_done != nullptr, {stream}))
     return invalid(err, __func__, fault);
@@ -557,9 +584,10 @@ int pipit_consumer_list_then(pipit_client* client, pipit_str stream, int64_t tim
           .consumers(view(stream), reporting_list<ConsumerInfo>(on_done, context, kInfoWithName)));
 }
 
-int pipit_consumer_delete_then(pipit_client* client, pipit_str stream, pipit_str name,
+int pipit_consumer_delete_then(pipit_client* handle, pipit_str stream, pipit_str name,
                                int64_t timeout_ms, pipit_on_code on_done, void* ctx,
                                pipit_release release, pipit_error* err) {
+  const Pinned client(handle);
   const Context context(ctx, release);
   if (const char* fault = fault_of(client, on_done != nullptr, {stream, name}))
     return invalid(err, __func__, fault);
@@ -568,9 +596,10 @@ int pipit_consumer_delete_then(pipit_client* client, pipit_str stream, pipit_str
                     .delete_consumer(view(stream), view(name), reporting(on_done, context)));
 }
 
-int pipit_consumer_fetch_then(pipit_client* client, pipit_str stream, pipit_str name, size_t most,
+int pipit_consumer_fetch_then(pipit_client* handle, pipit_str stream, pipit_str name, size_t most,
                               int64_t timeout_ms, pipit_on_msgs on_done, void* ctx,
                               pipit_release release, pipit_error* err) {
+  const Pinned client(handle);
   const Context context(ctx, release);
   if (const char* fault = fault_of(client, on_done != nullptr, {stream, name}))
     return invalid(err, __func__, fault);
@@ -582,8 +611,9 @@ int pipit_consumer_fetch_then(pipit_client* client, pipit_str stream, pipit_str 
                     })));
 }
 
-int pipit_ack_wait_then(pipit_client* client, const pipit_msg* msg, int64_t timeout_ms,
+int pipit_ack_wait_then(pipit_client* handle, const pipit_msg* msg, int64_t timeout_ms,
                         pipit_on_code on_done, void* ctx, pipit_release release, pipit_error* err) {
+  const Pinned client(handle);
   const Context context(ctx, release);
   if (msg == nullptr) return invalid(err, __func__, kNullHandle);
   if (const char* fault = fault_of(client, on_done != nullptr, {msg->subject, msg->reply}))

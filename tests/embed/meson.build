@@ -3,6 +3,7 @@ add_languages('c', native: false)
 c_options = ['c_std=c11', 'warning_level=3', 'werror=true']
 c_tests = {'c_api_test': ['fast', 'threads'], 'c_sync_test': ['fast', 'threads'], 'c_wrong_use_test': ['fast']}
 if get_option('jetstream')
+  c_tests += {'c_close_order_test': ['fast', 'threads']}
   c_tests += {'c_callbacks_test': ['fast'], 'c_options_test': ['fast', 'threads'], 'c_streams_test': ['fast', 'threads']}
 endif
 foreach name, suites : c_tests
@@ -37,8 +38,8 @@ if get_option('jetstream')
     suite: ['fast', 'threads'], timeout: 240)
   host_tests = executable('host_tests', 'guest_test.cc', 'own_client_test.cc',
     'callback_lifetime_test.cc', 'slow_callbacks_test.cc', 'sync_subscription_test.cc', 'client_queues_test.cc', 'host_options_test.cc',
-    include_directories: build_root, dependencies: [server, test_main, test_support, threads, libuv, tls_client], override_options: light)
     'call_forms_test.cc',
+    include_directories: build_root, dependencies: [server, test_main, test_support, threads, libuv, tls_client], override_options: light)
   test('the clients of a host', host_tests, args: '--source-file=*/own_client_test.cc', suite: ['fast', 'threads'], timeout: 120)
   foreach name : ['call_forms', 'callback_lifetime', 'client_queues', 'host_options', 'slow_callbacks', 'sync_subscription']
     test(name.replace('_', ' '), host_tests, args: f'--source-file=*/@name@_test.cc', suite: ['fast', 'threads'], timeout: 120)

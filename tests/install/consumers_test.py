@@ -33,8 +33,9 @@ OF_EACH_THREAD |= {"pipit::(anonymous namespace)::current_destruction"}
 OF_EACH_THREAD |= {"pipit::js::store::ReadMeter::is_background"}
 # What the system refuses to one thread concerns all servers of the process: each of them logs it.
 # So do the number of mappings, which the system limits for the whole process, the descriptors that stores keep free, and
-# which threads run reactors.
-OF_THE_PROCESS = re.compile(r"pipit::(ReactorThread::marks_|js::store::ReadMeter::observer|net::\(anonymous namespace\)::"
+# which threads run reactors. A closed C handle is recognised even after its server is gone.
+OF_THE_PROCESS = re.compile(r"pipit::(ReactorThread::marks_|js::store::ReadMeter::observer|"
+                            r"c::\(anonymous namespace\)::handle_table|net::\(anonymous namespace\)::"
                             r"(alarms\(\)::alarms|mapped_slabs|reserved_descriptors\(\)::count))$")
 EXPORTED = re.compile(r"pipit(_|::)|PIPIT_CXX_\d")
 

@@ -155,7 +155,7 @@ void Service::reset_stats() noexcept {
 }
 
 void Service::stop() noexcept {
-  if (state_ != nullptr) state_->stop();
+  if (state_ != nullptr && !state_->link().is_inherited()) state_->stop();
 }
 
 Result<void> Service::drain(std::chrono::milliseconds timeout) noexcept {

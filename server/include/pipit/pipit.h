@@ -33,7 +33,11 @@
  *            pipit_callback_error() has the text. Lists, messages and entries are valid until it
  *            returns; see pipit_keep().
  * Handles.   Each handle has to be freed once, by the pipit_*_close() or pipit_*_free() of its
- *            kind, in any order. Null is allowed. A client whose server was closed returns PIPIT_CLOSED. */
+ *            kind, in any order. Null is allowed. A client whose server was closed returns PIPIT_CLOSED.
+ *            Callbacks, jobs and other threads may use a handle during and after its pipit_*_close()
+ *            or pipit_service_group_free(). Later calls return PIPIT_CLOSED; those without an error
+ *            code treat the handle as null. The other pipit_*_free() calls free data, such as a
+ *            message, which must no longer be in use. */
 #pragma once
 #include <pipit/pipit_core.h>
 #include <pipit/pipit_jetstream.h>

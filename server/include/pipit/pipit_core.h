@@ -235,7 +235,8 @@ PIPIT_API int pipit_server_stop(pipit_server* server, pipit_error* err);
 PIPIT_API int pipit_server_stop_then(pipit_server* server, pipit_on_done done, void* ctx,
                                      pipit_release release, pipit_error* err);
 /* [owner] Stops the server like ~Server(), and frees it. Not in a callback. Null is allowed.
- * Any thread may close a server that runs on its own threads, once no other call uses the handle. */
+ * Any thread may close a server that runs on its own threads. On a libuv loop it waits for the calls
+ * that other threads are making with this handle. */
 PIPIT_API void pipit_server_close(pipit_server* server);
 
 /* [any] The open ports. 0: this port is off, or `server` is null. */
@@ -524,8 +525,7 @@ PIPIT_API size_t pipit_sync_sub_pending_bytes(const pipit_sync_sub* sub);
 PIPIT_API uint64_t pipit_sync_sub_dropped(const pipit_sync_sub* sub);
 /* [client] Unsubscribes without waiting. Readers get the remaining messages, and then PIPIT_CLOSED. */
 PIPIT_API int pipit_sync_sub_drain(pipit_sync_sub* sub, pipit_error* err);
-/* [any] Unsubscribes and frees the handle, which may be null. No other thread may still use it: end
- * the readers first, by draining the subscription or closing its client. */
+/* [any] Unsubscribes and frees the handle, which may be null. Waiting readers get PIPIT_CLOSED. */
 PIPIT_API void pipit_sync_sub_close(pipit_sync_sub* sub);
 /* [client] Client::new_inbox(). Writes the subject and a terminating zero to `buffer`, and points *out
  * at it. PIPIT_EXHAUSTED: `capacity` is too small; 64 bytes more than the inbox prefix suffice. */
