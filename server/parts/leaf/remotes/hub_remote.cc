@@ -17,6 +17,7 @@
 #include "server/parts/leaf/remotes/hub_login.h"
 #include "server/parts/leaf/remotes/outbound_leaf_link.h"
 #include "transport/loop.h"
+#include "transport/tls_pem.h"
 
 namespace pipit {
 namespace {
@@ -30,6 +31,19 @@ LeafRemote as_announced(LeafRemote remote, const LinkOutbox* outbox) {
   std::erase_if(denied, [answers = outbox->inbox() + '>'](const std::string& pattern) {
     return proto::collide(pattern, answers);
   });
+  return remote;
+}
+
+LeafRemote without_pem_text(LeafRemote remote) {
+  const auto mask = [](std::string& source) {
+    if (net::is_pem_text(source)) source = net::pem_source_name(source);
+  };
+  LeafTls& tls = remote.tls;
+  for (std::string* const source : {&tls.ca_file, &tls.cert_file, &tls.key_file}) mask(*source);
+  for (TlsCertificate& each : tls.certificates) {
+    mask(each.cert_file);
+    mask(each.key_file);
+  }
   return remote;
 }
 
@@ -77,6 +91,11 @@ HubRemote::HubRemote(Broker& broker, LeafDirectory& directory, LeafRemote remote
   if (!remote_.no_randomize)
     for (size_t i = urls_.size(); i > 1; --i)
       std::swap(urls_[i - 1], urls_[to_size(random_.below(i))]);
+}
+
+bool HubRemote::matches(const LeafRemote& other) const {
+  return other.urls == remote_.urls && other.account == remote_.account &&  // saves most copies
+         without_pem_text(other) == without_pem_text(remote_);
 }
 
 std::string HubRemote::shown() const {
@@ -131,11 +150,14 @@ void HubRemote::dial() {
   const bool early = early_hello(*settings, url, connect);
   const int64_t timeout_ns =
       remote_.dial_timeout_ns > 0 ? remote_.dial_timeout_ns : options.dial_timeout_ns;
-  const std::shared_ptr<Dialed> dialed =
-      dialer_.dial(url,
-                   {true, remote_.tls, remote_.proxy, timeout_ns, remote_.first_info_timeout_ns,
-                    remote_.ws_compression},
-                   connect);
+  const auto current = std::ranges::find_if(
+      options.remotes, [this](const LeafRemote& each) { return matches(each); });
+  // A reload that has removed this remote is about to stop it.
+  const LeafTls& tls = current == options.remotes.end() ? remote_.tls : current->tls;
+  const std::shared_ptr<Dialed> dialed = dialer_.dial(
+      url,
+      {true, tls, remote_.proxy, timeout_ns, remote_.first_info_timeout_ns, remote_.ws_compression},
+      connect);
   if (stopped_.load()) return;
   connect.clear();
   is_far_ = dialed->connect_ns > kSlowNs && (dialed->info.tls_required || !may_say_early(url));

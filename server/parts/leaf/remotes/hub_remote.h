@@ -43,6 +43,8 @@ class HubRemote : public std::enable_shared_from_this<HubRemote> {
             LinkOutbox::Make make_outbox);
 
   const LeafRemote& options() const { return remote_; }
+  // Whether `other` equals options(), except for renewed PEM text. Like a renewed file, that applies from the next connection on.
+  bool matches(const LeafRemote& other) const;
   // Whether the link is established, and the hub's subscriptions have arrived.
   bool connected() const { return connected_.load(); }
   // When the last established link has ended; before the first one, when this was made.

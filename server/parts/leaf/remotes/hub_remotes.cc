@@ -12,12 +12,13 @@ void HubRemotes::take_settings() {
   const std::shared_ptr<const Settings> settings = broker_.settings();
   const std::vector<LeafRemote>& wanted = settings->options.leafnodes.remotes;
   std::erase_if(remotes_, [&](const std::shared_ptr<HubRemote>& remote) {
-    if (std::ranges::find(wanted, remote->options()) != wanted.end()) return false;
+    if (std::ranges::any_of(wanted, [&](const LeafRemote& each) { return remote->matches(each); }))
+      return false;
     remote->stop();
     return true;
   });
   for (const LeafRemote& options : wanted) {
-    const auto is_same = [&](const auto& remote) { return remote->options() == options; };
+    const auto is_same = [&](const auto& remote) { return remote->matches(options); };
     if ((options.disabled && options.outbox.subjects.empty()) ||
         std::ranges::any_of(remotes_, is_same))
       continue;
