@@ -1,5 +1,6 @@
 #include "server/server_part.h"
 
+#include "server/config/config_paths.h"
 #include "server/config/left_out.h"
 
 namespace pipit {
@@ -30,6 +31,7 @@ PartSet ids_of(const PartList& parts) {
 }
 
 void validate(const Options& options, const PartList& parts, ConfigFaults& faults) {
+  if (!validate_paths(options, faults)) return;
   validate_core(options, ids_of(parts), faults);
   for (const PartType* const part : parts)
     if (part->validate != nullptr) part->validate(options, faults);

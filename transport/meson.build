@@ -17,7 +17,7 @@ transport_sources = files(ws_files) + files(
   'proxy_stream.cc', 'sha1.cc', 'slab.cc', 'tcp_stream.cc', 'timer_heap.cc',
   'tls_handshakes.cc', 'tls_stream.cc', 'worker_pool.cc')
 # These run once for each listener or connection. start_thread.cc needs exceptions.
-transport_cold = files('proxy_header.cc', 'start_thread.cc', 'tcp_listener.cc', 'tls_names.cc', 'tls_pem.cc',
+transport_cold = files('proxy_header.cc', 'shown_path.cc', 'start_thread.cc', 'tcp_listener.cc', 'tls_names.cc', 'tls_pem.cc',
   'tls_issuers.cc', 'ws_client.cc', 'ws_handshake.cc', 'descriptor_reserve.cc')
 transport_lib = static_library('pipit_transport', transport_sources, kwargs: for_speed,
   dependencies: [platform, libmd, wslay, zlib, threads])

@@ -5,6 +5,7 @@
 
 #include "protocol/base64.h"
 #include "transport/platform/file.h"
+#include "transport/shown_path.h"
 
 namespace pipit::net {
 namespace {
@@ -62,12 +63,7 @@ Result<std::string> read_pem_source(const std::string& source) {
 }
 
 std::string pem_source_name(const std::string& source) {
-  if (is_pem_text(source)) return "(PEM text)";
-  // Secret stores often return a key as one line of base64, which a program may pass by mistake.
-  constexpr size_t kShortestKey = 64;
-  const bool may_be_key = source.size() >= kShortestKey && source.front() != '/' &&
-                          proto::base64_decode(source).has_value();
-  return may_be_key ? "(base64 text, not PEM)" : source;
+  return is_pem_text(source) ? "(PEM text)" : shown_path(source);
 }
 
 }  // namespace pipit::net

@@ -11,6 +11,7 @@
 #include "server/accounts/tokens/operator_claims.h"
 #include "server/config/config_reader.h"
 #include "server/files/read_file.h"
+#include "transport/shown_path.h"
 
 namespace pipit {
 namespace {
@@ -60,7 +61,8 @@ class OperatorReader : private ConfigReader {
         token = proto::read_credentials(file.value()).jwt;
         origins_.files.push_back(one);
       } else if (!one.starts_with("eyJ")) {
-        return error(v.at, "the JWT of an operator cannot be read: " + proto::quoted(one));
+        return error(
+            v.at, "the JWT of an operator cannot be read: " + proto::quoted(net::shown_path(one)));
       }
       out_.jwts.push_back(std::move(token));
     }

@@ -13,6 +13,7 @@
 #include "server/files/file_path.h"
 #include "server/files/read_file.h"
 #include "transport/platform/process.h"
+#include "transport/shown_path.h"
 
 namespace pipit {
 namespace {
@@ -294,7 +295,8 @@ class ConfigText {
     if (!text.ok() && text.error().code == Errc::exhausted)
       return fail_at(at, "the included file is too large");
     if (!text.ok())
-      return fail_at(at, "error parsing include file \"" + path.text + "\": cannot be read");
+      return fail_at(
+          at, "error parsing include file \"" + net::shown_path(path.text) + "\": cannot be read");
     parser_.files_.push_back(target);
     std::string decoded;
     if (!parser_.decode(std::move(text).value(), target, decoded)) return false;
@@ -531,7 +533,7 @@ bool ConfigParser::parse_file(const std::string& path, ConfigValue& root) {
   if (!text.ok()) {
     errors_.push_back(text.error().code == Errc::exhausted
                           ? path + ":1:1: the file is larger than 64 MiB"
-                          : "error opening config file: open " + path + ": " +
+                          : "error opening config file: open " + net::shown_path(path) + ": " +
                                 reason_of(text.error().sys_errno));
     return false;
   }

@@ -8,6 +8,7 @@
 #include "protocol/credentials_file.h"
 #include "server/crypto/nkey.h"
 #include "server/files/read_file.h"
+#include "transport/shown_path.h"
 
 namespace pipit {
 namespace {
@@ -29,7 +30,7 @@ Result<KeyLogin> sign_nonce(const std::string& credentials, const std::string& s
                : text->empty() ? unusable_key(kMalformedCredentials)
                                : sign_nonce_by_text(text.value(), {}, nonce);
   if (login.ok() || login.error().text.find(credentials) != std::string::npos) return login;
-  return unusable_key(credentials + ": " + login.error().text);
+  return unusable_key(net::shown_path(credentials) + ": " + login.error().text);
 }
 
 Result<KeyLogin> sign_nonce_by_text(std::string_view credentials, const std::string& seed,

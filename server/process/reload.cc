@@ -8,6 +8,7 @@
 
 #include "server/config/config.h"
 #include "server/config/config_origins.h"
+#include "server/config/config_paths.h"
 #include "server/config/option_fields.h"
 #include "server/config/reload_check.h"
 #include "server/parts/built_parts.h"
@@ -23,6 +24,7 @@ Options read_anew(const std::string& path, const Flags& flags, const Options& ru
   parse_config_file(path, fresh, process, faults);
   apply_flags(flags, fresh, process);
   if (!process.reactors_given) fresh.reactors = running.reactors;
+  validate_paths(process, faults);
   if (faults.errors.empty()) validate(fresh, faults);
   return fresh;
 }

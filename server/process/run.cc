@@ -21,6 +21,7 @@
 #include "server/config/config_listeners.h"
 #include "server/config/config_memory.h"
 #include "server/config/config_origins.h"
+#include "server/config/config_paths.h"
 #include "server/https/host_port.h"
 #include "server/ingress/listener.h"
 #include "server/parts/built_parts.h"
@@ -523,6 +524,7 @@ int run_program(int argc, char** argv, int64_t health_minute_ns) {
   if (!process.reactors_given)
     options.reactors = default_reactors(usable_cpus(), memory_limit_of(options, inherited_limit),
                                         net::open_files_limit());
+  validate_paths(process, faults);
   if (faults.errors.empty()) validate(options, faults);
   faults.notices.insert(faults.notices.end(), flags.notices.begin(), flags.notices.end());
   // A start tells them in its log.

@@ -5,6 +5,7 @@
 #include <utility>
 
 #include "server/files/read_file.h"
+#include "transport/shown_path.h"
 
 namespace pipit::openid {
 namespace {
@@ -17,7 +18,8 @@ Result<std::vector<TokenKey>> read_keys(const std::string& path, bool may_be_emp
   auto text = read_text(path, kMaxSize);
   if (!text.ok()) {
     Error error = text.take_error();
-    error.text = path + ": " + (error.sys_errno != 0 ? std::strerror(error.sys_errno) : error.text);
+    error.text = net::shown_path(path) + ": " +
+                 (error.sys_errno != 0 ? std::strerror(error.sys_errno) : error.text);
     return error;
   }
   const std::string_view content = text.value();

@@ -1,0 +1,32 @@
+#include "transport/shown_path.h"
+
+#include <algorithm>
+#include <cstddef>
+
+#include "protocol/base64.h"
+
+namespace pipit::net {
+
+bool is_key_text(std::string_view value) {
+  constexpr size_t kNone = std::string_view::npos, kSeedSize = 58;
+  if (value.find("---BEGIN ") != kNone || value.find("---END ") != kNone) return true;
+  value.remove_prefix(std::min(value.find_first_not_of(" \t\r\n\"'"), value.size()));
+  if (value.starts_with("eyJ")) return value.find(".eyJ") != kNone;
+  return value.starts_with('S') &&
+         value.substr(0, value.find_first_not_of("ABCDEFGHIJKLMNOPQRSTUVWXYZ234567")).size() ==
+             kSeedSize;
+}
+
+std::string shown_path(const std::string& path) {
+  // A path with an unexpanded ${VARIABLE} has a brace, too, but no value after it.
+  if (is_key_text(path) || path.find('\n') != std::string::npos ||
+      path.find_first_of(":= ", path.find('{')) != std::string::npos)
+    return "(text, not a file name)";
+  // Secret stores often return a key as one line of base64.
+  constexpr size_t kShortestKey = 64;
+  const bool may_be_key =
+      path.size() >= kShortestKey && path.front() != '/' && proto::base64_decode(path).has_value();
+  return may_be_key ? "(base64 text, not a file name)" : path;
+}
+
+}  // namespace pipit::net
