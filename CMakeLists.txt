@@ -1,4 +1,4 @@
-# Gives a CMake project the target pipit::pipit from this source, by FetchContent or add_subdirectory():
+# Gives a CMake project the targets pipit::pipit and pipit::c from this source, by FetchContent or add_subdirectory():
 #
 #   include(FetchContent)
 #   FetchContent_Declare(pipit GIT_REPOSITORY ... GIT_TAG ...)
@@ -8,6 +8,7 @@
 # Meson builds it, with this project's compiler, flags and build type. If PIPIT_PARTS is set, only these parts are
 # compiled, for example "jetstream;leaf"; "" is the core alone. PIPIT_OPTIONS is a list of further meson options, for
 # example "-Dtls=disabled;-Dbcrypt=disabled". The library is static unless BUILD_SHARED_LIBS is on.
+# pipit::c is for C programs: libpipit-c if that is built as a shared library, and otherwise the same library.
 # CMAKE_BUILD_PARALLEL_LEVEL limits the compilers; without it, the CPUs and the memory do.
 cmake_minimum_required(VERSION 3.16)
 
@@ -30,7 +31,7 @@ if(CMAKE_SCRIPT_MODE_FILE)
       set(jobs ${by_memory})
     endif()
   endif()
-  execute_process(COMMAND "${ninja}" -C "${folder}" -j ${jobs} "${target}" RESULT_VARIABLE failed)
+  execute_process(COMMAND "${ninja}" -C "${folder}" -j ${jobs} libraries RESULT_VARIABLE failed)
   if(failed)
     message(FATAL_ERROR "pipit: the build failed")
   endif()
@@ -100,10 +101,15 @@ if(NOT EXISTS "${folder}/build.ninja" OR NOT "${command}" STREQUAL "${PIPIT_LAST
 endif()
 
 set(library "${folder}/server/include/${file}")
+set(c_library "${library}")
+set(products "${library}")
+if(BUILD_SHARED_LIBS AND NOT APPLE AND NOT WIN32)
+  set(c_library "${folder}/server/include/libpipit-c.so")
+  list(APPEND products "${c_library}")
+endif()
 add_custom_target(pipit_build
-  COMMAND "${CMAKE_COMMAND}" "-Dninja=${PIPIT_NINJA}" "-Dfolder=${folder}" "-Dtarget=server/include/${file}"
-    -P "${CMAKE_CURRENT_LIST_FILE}"
-  BYPRODUCTS "${library}" VERBATIM USES_TERMINAL COMMENT "Building libpipit")
+  COMMAND "${CMAKE_COMMAND}" "-Dninja=${PIPIT_NINJA}" "-Dfolder=${folder}" -P "${CMAKE_CURRENT_LIST_FILE}"
+  BYPRODUCTS ${products} VERBATIM USES_TERMINAL COMMENT "Building libpipit")
 
 # What the static library needs stands in the .pc file that meson has written.
 set(needs "")
@@ -119,3 +125,10 @@ set_target_properties(pipit::pipit PROPERTIES
   INTERFACE_COMPILE_FEATURES cxx_std_20
   INTERFACE_LINK_LIBRARIES "${needs}")
 add_dependencies(pipit::pipit pipit_build)
+
+add_library(pipit::c ${kind} IMPORTED GLOBAL)
+set_target_properties(pipit::c PROPERTIES
+  IMPORTED_LOCATION "${c_library}"
+  INTERFACE_INCLUDE_DIRECTORIES "${PROJECT_SOURCE_DIR}/server/include"
+  INTERFACE_LINK_LIBRARIES "${needs}")
+add_dependencies(pipit::c pipit_build)

@@ -244,6 +244,9 @@ subdir('server')
 
 subdir('server/include')
 
+# For CMakeLists.txt, which does not know the versioned names of shared libraries.
+alias_target('libraries', [pipit_library] + (is_variable('pipit_c') ? [pipit_c] : []))
+
 # Declared here so that it lands at <build folder>/pipit. One file: it has the library inside.
 if not meson.is_subproject()
   pipit = executable('pipit', 'server/process/pipit_main.cc', process_resources,

@@ -183,6 +183,7 @@ def in_parts_of_any_size(source_root, folder):
 
 def by_fetch_content(source_root, build_root, folder):
     source = project("fetch_project", folder)
+    shutil.copy(HERE / "program.c", source)
     # The release that the build folder has, so that a compiler cache knows it: that looks at paths, too.
     same = build_root.parent / (build_root.name + "-fetched")
     shutil.rmtree(same, ignore_errors=True)
@@ -201,6 +202,7 @@ def by_fetch_content(source_root, build_root, folder):
             f";-Doptimization={options['optimization']}")
         run("cmake", "--build", source / "build")
         run(source / "build/consumer")
+        run(source / "build/c_consumer")
     finally:
         shutil.rmtree(same, ignore_errors=True)
 

@@ -1,8 +1,10 @@
-# A program that takes Pipit's source by FetchContent.
+# A C++ and a C program that take Pipit's source by FetchContent.
 cmake_minimum_required(VERSION 3.16)
-project(consumer CXX)
+project(consumer C CXX)
 include(FetchContent)
 FetchContent_Declare(pipit GIT_REPOSITORY "${PIPIT_REPOSITORY}" GIT_TAG main)
 FetchContent_MakeAvailable(pipit)
 add_executable(consumer program.cc)
 target_link_libraries(consumer PRIVATE pipit::pipit)
+add_executable(c_consumer program.c)
+target_link_libraries(c_consumer PRIVATE pipit::c)
