@@ -269,6 +269,10 @@ if get_option('tests') and not meson.is_subproject()
 elif not meson.is_subproject() and import('fs').is_dir('docs/examples')
   subdir('docs/examples')
 endif
+# bench/instructions.py runs it beside a release broker, whose build has no benchmarks.
+if not meson.is_subproject() and import('fs').is_dir('bench')
+  executable('count_deliveries', 'bench/count_deliveries.cc', dependencies: server, build_by_default: false)
+endif
 if get_option('benchmarks') and not windows and not meson.is_subproject()
   subdir('bench')
 endif

@@ -10,6 +10,7 @@ import platform
 import re
 import shutil
 import subprocess
+import tempfile
 from collections.abc import Iterator
 from functools import partial
 from pathlib import Path
@@ -23,7 +24,7 @@ RECORDED = Path(__file__).with_suffix(".json")
 
 class CountedPath(NamedTuple):
     what: str
-    workload: Workload
+    workload: Workload | None  # None: the program count_deliveries, in the folder of the broker
     messages: int
     reactors: int
     config: str = ""
@@ -42,6 +43,7 @@ PATHS = {
     "store": CountedPath("each of a store's first 300,000 messages", store, 300_000, 1, JETSTREAM),
     # These end in the middle of a segment, so that no index is still being written when the count begins.
     "consume": CountedPath("a consumed message", consume, 40_000, 1, JETSTREAM),
+    "in-process": CountedPath("a message in bulk between two in-process clients", None, 50_000, 0),
 }
 
 
@@ -56,19 +58,36 @@ def counting(server: ServerProcess) -> Iterator[None]:
     command("dump")
 
 
+def read_total(counts: Path, profile: Path | None) -> int:
+    """The instructions in a file of callgrind. `profile` gets a copy of it."""
+    if profile:
+        profile.parent.mkdir(parents=True, exist_ok=True)
+        shutil.copy(counts, profile)
+    [total] = re.findall(r"^totals: (\d+)", counts.read_text(encoding="utf-8"), re.MULTILINE)
+    return int(total)
+
+
+def count_in_process(pipit: str, messages: int, profile: Path | None) -> int:
+    program = Path(pipit).absolute().with_name("count_deliveries")
+    with tempfile.TemporaryDirectory(prefix="pipit-counts-") as folder:
+        subprocess.run(["valgrind", "-q", "--tool=callgrind", "--callgrind-out-file=counts", program, str(messages)],
+                       cwd=folder, check=True, timeout=PATIENCE_S)
+        return read_total(Path(folder, "counts"), profile)
+
+
 def instructions_each(pipit: str, name: str, profiles: Path | None = None) -> int:
     """For one message on the path `name`. The folder `profiles` gets a file of that name, for callgrind_annotate."""
     path = PATHS[name]
+    profile = profiles / name if profiles else None
+    if path.workload is None:
+        # The difference leaves out the start, the first allocations and the stop.
+        longer = count_in_process(pipit, 2 * path.messages, profile)
+        return round((longer - count_in_process(pipit, path.messages, None)) / path.messages)
     arguments = ["--tool=callgrind", "--instr-atstart=no", "--callgrind-out-file=counts", "--vgdb-prefix=./vgdb",
                  os.path.abspath(pipit)]
     with ServerProcess("valgrind", f"{LISTEN}reactors: {path.reactors}\n{path.config}", arguments) as server:
         path.workload(server.ready(), path.messages, counting(server))
-        counts = server.folder / "counts.1"
-        if profiles:
-            profiles.mkdir(parents=True, exist_ok=True)
-            shutil.copy(counts, profiles / name)
-        [total] = re.findall(r"^totals: (\d+)", counts.read_text(), re.MULTILINE)
-    return round(int(total) / path.messages)
+        return round(read_total(server.folder / "counts.1", profile) / path.messages)
 
 
 def toolchain(pipit: str) -> str:
