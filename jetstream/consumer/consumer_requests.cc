@@ -17,19 +17,6 @@
 #include "protocol/to_size.h"
 
 namespace pipit::js {
-namespace {
-
-// True if publishes up to `end` are still uncommitted, and the commit will move the stream's front past `next_seq`.
-bool is_being_overtaken(const StreamSetup& stream, uint64_t next_seq, uint64_t end) {
-  // Elsewhere, acknowledgements move the front all the time.
-  if (stream.config.retention != Retention::limits) return false;
-  const auto committed = stream.store->committed(stream.id);
-  if (!committed || committed.value().last_seq >= end) return false;
-  const auto coming = stream.store->state_now(stream.id);
-  return coming && coming.value().first_seq > std::max(next_seq, committed.value().first_seq);
-}
-
-}  // namespace
 
 // Only queues the request, because the router cannot look up subscribers of `reply` during a
 // delivery.
@@ -108,9 +95,6 @@ bool Consumer::accept(const Arrived& arrived, bool may_search) {
   constexpr int64_t kLeastHeartbeatNs = 100'000'000;
   if (!arrived.permit.empty() && request.heartbeat_ns > 0)
     request.heartbeat_ns = std::max(request.heartbeat_ns, kLeastHeartbeatNs);
-  // Do not answer with a message that an earlier publish has already displaced.
-  if (may_search && is_being_overtaken(world_.stream(), feed_.next_seq(), arrived.stream_end))
-    return false;
   const Instant now = world_.now();
   const size_t most = to_size(config().max_waiting);
   if (waiting_.size() >= most) waiting_.sweep(false, now, place(), *this);

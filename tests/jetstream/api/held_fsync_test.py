@@ -60,6 +60,18 @@ def reads_do_not_reveal_a_failed_publish():
     reads_wait_for_an_earlier_publish(fails=True)
 
 
+def a_pull_gets_a_message_until_its_removal_commits():
+    for limit in {"max_msgs": 3}, {"max_bytes": 120}, {"max_msgs_per_subject": 3}:
+        with rig() as it:
+            it.stream("S", **limit)
+            it.client.run(create("c"), *(("S.held", data) for data in ("1111", "2222", "3333")))
+            with it.held("S"):
+                for data in b"1111", b"2222", b"3333":
+                    it.client.start(request("CONSUMER.MSG.NEXT.S.c", batch=1))
+                    equal(it.client.next().data, data)
+            equal(api(it.client, "STREAM.INFO.S")["state"]["first_seq"], 2)
+
+
 def a_new_consumer_is_invisible_until_its_commit():
     with rig() as it:
         it.stream("S", max_consumers=2)
@@ -291,6 +303,7 @@ def an_account_answers_parked_requests_before_it_loses_jetstream():
 
 tap([(case.__name__.replace("_", " "), case) for case in (
     reads_wait_for_an_earlier_publish, reads_do_not_reveal_a_failed_publish,
+    a_pull_gets_a_message_until_its_removal_commits,
     a_new_consumer_is_invisible_until_its_commit, not_found_waits_for_the_deletion, a_failed_fsync_fails_the_writes,
     a_connection_keeps_its_order, a_stream_is_replaced_under_parked_requests, waiting_accounts_occupy_no_threads,
     parked_requests_count_in_the_queue_limit, a_stop_confirms_no_parked_request_and_finishes_its_write,
