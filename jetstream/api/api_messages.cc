@@ -68,7 +68,7 @@ ApiOutcome Api::message_delete(ApiCall& call) {
   call.state.then = [this, stream, request](ApiCall& next,
                                             const Result<void>& committed) -> ApiOutcome {
     if (!committed) return stream_error(JsErr::msg_delete_failed, committed.error());
-    consumers_.messages_went(stream, request.seq);
+    consumers_.messages_went(stream);
     if (const auto fault = request.no_erase ? std::nullopt : stream->store->erase_fault())
       return api_error(JsErr::msg_delete_failed,
                        "the message is deleted, but not overwritten yet: " + fault->text);

@@ -395,13 +395,12 @@ std::optional<ApiError> ConsumerApi::replay(ConsumerChange& change, ReplayOrder&
       change, [&](Consumers& consumers) { return consumers.replay(change.before->name(), order); });
 }
 
-void ConsumerApi::messages_went(const SetupRef& stream, uint64_t seq) {
+void ConsumerApi::messages_went(const SetupRef& stream) {
   if (stream->consumers->count() == 0) return;
   // The consumers of a closed shard notice removals and purges when they are recovered.
   (void)homes_.run(homes_.of(stream->name()), [&](Shard& shard) {
     Stream* const there = shard.find_same(*stream);
     if (there == nullptr) return;
-    if (seq != 0) there->consumers().deleted(seq);
     there->consumers().messages_went();
   });
 }
@@ -461,7 +460,7 @@ bool ConsumerApi::look_now(Stream& there, const StreamSetup& stream, const Consu
   if (there.defers() || !state || !commits_.is_over(state.value().ticket, stream.ack_when))
     return false;
   auto report = there.consumers().report(consumer->name());
-  if (!report) return false;
+  if (!report || report->unchecked_lasts) return false;
   const auto counted =
       report->filter->count(*stream.store, stream.id, report->next_seq, store::Patience::now);
   if (!counted) return false;

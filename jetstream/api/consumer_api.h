@@ -82,8 +82,8 @@ class ConsumerApi {
   // Starts a new push consumer after the tasks already posted to the first reactor, because clients
   // expect the API reply before the first message.
   void begin(const SetupRef& stream, const ConsumerRef& consumer);
-  // Messages of the stream were deleted. `seq`: the one that a client has deleted; 0: the server has deleted them.
-  void messages_went(const SetupRef& stream, uint64_t seq = 0);
+  // Messages of the stream were deleted.
+  void messages_went(const SetupRef& stream);
   // A purge of `pattern` (empty: of all subjects) is committed. `committed_seq`: of the stream before the purge.
   void purged(const SetupRef& stream, const std::string& pattern, uint64_t committed_seq);
   std::optional<ApiError> unpin(const SetupRef& stream, const ConsumerRef& consumer,

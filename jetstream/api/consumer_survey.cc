@@ -53,9 +53,15 @@ Result<void> visit_consumers(Homes& homes, const std::vector<SetupRef>& streams,
 
 Result<uint64_t> count_pending(const StreamSetup& stream, const ConsumerReport& report) {
   PIPIT_ASSERT(report.filter != nullptr);
+  uint64_t lasts = report.lasts;
+  if (report.unchecked_lasts) {
+    LastMessages checked = *report.unchecked_lasts;
+    PIPIT_TRY(checked.update(stream, store::Patience::wait));
+    lasts += checked.size();
+  }
   const auto counted = report.filter->count(*stream.store, stream.id, report.next_seq);
   if (!counted) return counted.error();
-  return report.lasts + counted.value().messages;
+  return lasts + counted.value().messages;
 }
 
 // Waits once for the reactors, and once for the commit of all these streams.
@@ -83,8 +89,10 @@ Result<ConsumerApi::Survey> ConsumerApi::look_at_all(const std::vector<SetupRef>
         const StreamSetup& setup = *streams[stream];
         const auto state = setup.store->state_now(setup.id).value_or(store::StreamState());
         const uint64_t most = state.last_seq + 1 - std::min(report.next_seq, state.last_seq + 1);
+        const uint64_t lasts =
+            report.lasts + (report.unchecked_lasts ? report.unchecked_lasts->size() : 0);
         const uint64_t pending =
-            count_pending(setup, report).value_or(report.lasts + std::min(most, state.messages));
+            count_pending(setup, report).value_or(lasts + std::min(most, state.messages));
         survey[streams[stream]->name()].push_back({consumer, std::move(report), pending});
       });
   if (!visited) return visited.error();

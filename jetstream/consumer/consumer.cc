@@ -28,24 +28,6 @@ constexpr uint32_t kMemoryStepWithoutLimit = MemoryCharge::kUsualStep;
 constexpr int64_t kCheckReadAheadNs = 1'000'000'000;
 constexpr int64_t kReadIndexAgainNs = 250'000'000;
 
-// Store::find_removed() for a thread that may wait. `unknown` has the sequences whose index the disk could not read.
-store::RemovedMessages find_removed_on_disk(const StreamSetup& stream,
-                                            const std::vector<uint64_t>& seqs) {
-  constexpr size_t kListedAtOnce = 64;
-  store::RemovedMessages found;
-  for (auto seq = seqs.begin(); seq != seqs.end();) {
-    const auto listed = stream.store->list(stream.id, {}, *seq, kListedAtOnce);
-    if (!listed) {
-      found.unknown.assign(seq, seqs.end());
-      break;
-    }
-    const std::vector<uint64_t>& live = listed.value();
-    for (; seq != seqs.end() && (live.size() < kListedAtOnce || *seq <= live.back()); ++seq)
-      if (!std::ranges::binary_search(live, *seq)) found.removed.push_back(*seq);
-  }
-  return found;
-}
-
 }  // namespace
 
 Consumer::Consumer(World& world, ConsumerRef setup, DeliveryState state, MessageFeed feed)
@@ -199,8 +181,11 @@ size_t Consumer::messages_went() {
   return looked;
 }
 
-void Consumer::deleted(uint64_t seq) {
-  if (seq >= feed_.next_seq()) feed_.want_recount();
+bool Consumer::update_lasts() {
+  if (searching_) return feed_.lasts() == nullptr;
+  if (feed_.update_lasts(world_.stream())) return true;
+  search(feed_.search(0));
+  return false;
 }
 
 // As in nats-server, a purge causes no advisories for individual messages.
@@ -213,8 +198,7 @@ void Consumer::purged(uint64_t below) {
   drop_removed(false);
   if (state_.pending().size() < before) acked_at_ = world_.now();
   forget_search();  // its count predates the purge
-  feed_.drop_lasts(world_.stream(), world_.recent());
-  feed_.recount(world_.stream(), filter(), world_.recent());
+  feed_.end_batch();
   world_.wake(*this);
 }
 
@@ -318,6 +302,7 @@ void Consumer::plan(Instant at) { next_at_ = earlier(next_at_, at); }
 
 Consumer::Then Consumer::run(bool may_deliver) {
   if (!may_deliver) [[unlikely]] {
+    feed_.end_batch();
     next_at_ = waiting_.sweep(false, world_.now(), place(), *this).next_at;
     if (config().is_push()) beat();
     return Then::wait;
@@ -356,6 +341,7 @@ Consumer::Then Consumer::run(bool may_deliver) {
   if (transient_) tell();
   if (jobs_) jobs_->prepare(!searching_);
   const Stop stop = deliver();
+  feed_.end_batch();
   // Waiting requests that cannot take any available message are treated as if there were none.
   const bool at_end =
       stop == Stop::at_end || was_paused_ || (stop == Stop::nobody && !waiting_.empty());
@@ -521,8 +507,11 @@ ConsumerReport Consumer::report() {
     report.pinned = pin()->id;
     report.pinned_ns = clock.date_of(pin()->since);
   }
+  if (update_lasts() || feed_.lasts() == nullptr)
+    report.lasts = feed_.lasts_left();
+  else
+    report.unchecked_lasts = std::make_shared<const LastMessages>(*feed_.lasts());
   report.next_seq = feed_.next_seq();
-  report.lasts = feed_.lasts_left();
   report.given_up = state_.given_up();
   report.jobs = job_figures();
   report.filter = filter_ref();

@@ -61,6 +61,8 @@ struct ConsumerReport {
   int64_t pinned_ns = 0;
   uint64_t next_seq = 0;  // the first undelivered sequence
   uint64_t lasts = 0;     // undelivered messages before it, from last_per_subject or Jobs
+  // Further ones, which need LastMessages::update() on a thread that may wait; usually null.
+  std::shared_ptr<const LastMessages> unchecked_lasts;
   std::shared_ptr<const ConsumerFilter> filter;
   uint64_t given_up = 0;
   std::shared_ptr<const JobFigures> jobs;  // null: it uses no job queue feature
@@ -153,7 +155,7 @@ class Consumer final : private PullQueue::Wire {
   void skip(uint64_t through);
   // After Then::match: supplies the next matching message; see MessageFeed::offer(). The caller
   // must wake the consumer in this turn.
-  bool offer(const MessageRef& message) { return feed_.offer(message); }
+  bool offer(const MessageRef& message) { return feed_.offer(message, world_.recent()); }
   // Discards the offered messages, which the woken consumer then reads itself.
   void drop_offers() { feed_.rest(); }
 
@@ -178,8 +180,8 @@ class Consumer final : private PullQueue::Wire {
   bool forget(const std::vector<store::SequenceRange>& gone);
   // The first message from `seq` on that was delivered more than once, or has reached max_deliver; 0: none.
   uint64_t next_counted(uint64_t seq) const { return state_.next_counted(seq); }
-  // A client has deleted this message, which may have been counted as pending.
-  void deleted(uint64_t seq);
+  // Drops the initial messages of last_per_subject that the stream has removed. False: a search is still doing so.
+  bool update_lasts();
   // A purge has removed messages, including all before `below`.
   void purged(uint64_t below);
   // Unpins the pinned client. Publishes the advisory for `group` even if no client was pinned.
@@ -263,7 +265,6 @@ class Consumer final : private PullQueue::Wire {
     std::vector<std::string> answers;   // reply subjects of acknowledgements
     std::vector<MessageRef> again;      // read for redelivery
     uint64_t sought_again = 0;          // the argument `again` of search()
-    Instant searched_at;                // when the search began
     Instant retry_at;                   // when a failed search may be repeated
     uint64_t line_pause = 0;            // Host::pause_of() for the last delivery
   };
@@ -358,7 +359,6 @@ class Consumer final : private PullQueue::Wire {
   int64_t due_ns_ = 0;         // the TimerQueue's sort key
   Instant next_at_;
   Instant turn_at_;     // one clock reading for a batch of deliveries
-  Instant recount_at_;  // the earliest time for the next recount
   Instant expire_at_;   // when to call state_.expire()
   Instant delivered_at_, acked_at_;
   uint64_t looked_through_ = 0;  // nothing is left to deliver up to this sequence

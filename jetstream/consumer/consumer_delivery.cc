@@ -72,10 +72,7 @@ Consumer::Stop Consumer::deliver() {
     plan(world_.clock().instant_of(config().pause_until->unix_ns()));
     return Stop::stalled;
   }
-  if (!searching_ && wanted() > 0) feed_.count_new(world_.stream(), filter(), world_.recent());
   turn_at_ = world_.now();
-  // A message that was read in an earlier turn may have been deleted since.
-  size_t old = feed_.ahead();
   size_t bytes = 0;
   for (size_t count = 0; count < kTurnMessages && bytes < kTurnBytes; ++count) {
     const size_t most = wanted();
@@ -105,25 +102,14 @@ Consumer::Stop Consumer::deliver() {
     if (stop != Stop::budget) return stop;
     if (!is_new && !held) continue;
     const store::MessageView* const message = is_new ? feed_.front().get() : held.get();
-    if (is_new && feed_.is_last_of_subject() && !filter().takes(message->subject)) {
+    if (is_new && feed_.lasts() != nullptr && !filter().takes(message->subject)) {
       feed_.pop();  // earlier filters selected this message
-      if (old > 0) --old;
-      continue;
-    }
-    if (old > 0 && is_new && world_.recent().is_gone(world_.stream(), message->seq, old--)) {
-      feed_.pop_gone();
       continue;
     }
     if (is_new && jobs_ && jobs_->hold(*message, turn_at_)) {
       bytes += message->headers.size() + message->payload.size();
       feed_.pop();
       continue;
-    }
-    // Clients treat a pending count of 0 as the end of a listing, so it must not come too early.
-    if (is_new && feed_.pending() == 0 && feed_.has_missed() &&
-        !feed_.count_new(world_.stream(), filter(), world_.recent())) {
-      if (!searching_) search(feed_.confirm_end(most));
-      return Stop::searching;
     }
     if (has_permit_ && is_history(*message) && waits_for_rate()) return Stop::stalled;
     if (pace() && !again) {
@@ -140,12 +126,11 @@ Consumer::Stop Consumer::deliver() {
   return Stop::budget;
 }
 
-// Each delivery states the number of pending messages, so after a start the consumer counts them first.
+// A delivery that is not from the feed also states the number of pending messages.
 bool Consumer::waits_for_count() {
-  if (feed_.is_counted()) return false;
-  if (searching_) return true;
-  feed_.rest();  // the count includes the messages that were read ahead
-  search(feed_.search(1));
+  if (searching_) return !feed_.is_counted();
+  if (feed_.update(world_.stream(), filter(), world_.recent())) return false;
+  search(feed_.search(0));
   return true;
 }
 
@@ -210,10 +195,6 @@ Consumer::Stop Consumer::next_new(size_t wanted) {
   if (searching_) return Stop::searching;
   if (jobs_) wanted = std::max(wanted, jobs_->held_in_a_row());
   if (feed_.is_empty()) turn_at_ = world_.now();
-  // With other retention, most removals are of consumed messages, and do not change the count.
-  if (feed_.is_empty() && world_.stream().config.retention == Retention::limits &&
-      turn_at_ >= recount_at_)
-    feed_.recount(world_.stream(), filter(), world_.recent());
   switch (feed_.step(world_.stream(), filter(), wanted, world_.recent())) {
     case MessageFeed::Step::ready:
       return Stop::budget;
@@ -230,8 +211,7 @@ Consumer::Stop Consumer::next_new(size_t wanted) {
 // False: the last search has failed, and the next one has to wait.
 bool Consumer::begin_search() {
   Transient& transient = transient_.make();
-  transient.searched_at = world_.now();
-  searching_ = transient.searched_at >= transient.retry_at;
+  searching_ = world_.now() >= transient.retry_at;
   if (!searching_) plan(transient.retry_at);
   return searching_;
 }
@@ -263,11 +243,6 @@ void Consumer::found(FoundMessages found, uint64_t search) {
     if (found.messages.empty() && !found.failed) state_.removed(transient.sought_again);
     transient.again = std::move(found.messages);
   } else {
-    // A count may examine many subjects, so recounts get a small share of the time.
-    constexpr int64_t kRestTimes = 20;
-    const Instant now = world_.now();
-    const bool is_recount = found.counted && found.counted->from <= feed_.next_seq();
-    if (is_recount) recount_at_ = now + kRestTimes * (now - transient.searched_at);
     feed_.found(std::move(found));
   }
   end_search(has_failed);

@@ -1,6 +1,8 @@
 #include "jetstream/consumer/message_feed.h"
 
 #include <algorithm>
+#include <span>
+#include <utility>
 
 namespace pipit::js {
 namespace {
@@ -9,175 +11,90 @@ namespace {
 constexpr uint64_t kNearSequences = 64;
 constexpr size_t kNearBytes = 256 * 1024;
 constexpr size_t kLookedUpAtOnce = 256;
-constexpr uint64_t kNoMore = 0;  // marks a removed message in lasts_
+constexpr size_t kLookedAhead = 8;
+
+// Returns how many messages to read at once from the first of `seqs` on. Nearby messages share one read.
+size_t close_by(std::span<const uint64_t> seqs) {
+  constexpr size_t kApart = 4;
+  const bool is_close =
+      seqs.size() > kLookedAhead && seqs[kLookedAhead] - seqs.front() <= kLookedAhead * kApart;
+  return is_close ? RecentMessages::kAheadMost : 1;
+}
 
 }  // namespace
 
+MessageFeed::MessageFeed(const ConsumerStart& start)
+    : next_(start.first_seq), removals_(start.pending.removals) {
+  set_backlog(start.pending.messages - start.lasts.size(), start.pending.through);
+  if (!start.lasts.empty()) lasts_ = std::make_unique<LastMessages>(start.lasts, removals_);
+}
+
 MessageFeed::Step MessageFeed::step(const StreamSetup& stream, const ConsumerFilter& filter,
                                     size_t most, RecentMessages& recent) {
-  if (ahead_at_ < ahead_.size()) return Step::ready;
+  if (!is_checked_ && !is_empty()) check(stream, filter, recent, next_seq());
+  if (is_empty())
+    if (const Step step = read(stream, filter, most, recent); step != Step::ready) return step;
+  const bool is_known = count_ == Count::exact || (count_ == Count::incomplete && pending() > 0);
+  return is_known ? Step::ready : Step::search;
+}
+
+bool MessageFeed::update(const StreamSetup& stream, const ConsumerFilter& filter,
+                         RecentMessages& recent) {
+  if (!is_checked_) check(stream, filter, recent, next_seq());
+  return count_ != Count::outdated;
+}
+
+bool MessageFeed::has_few_arrivals(uint64_t committed) const {
+  return committed <= std::max(counted_, next_ - 1) + kNearSequences;
+}
+
+// Refills the empty read-ahead.
+MessageFeed::Step MessageFeed::read(const StreamSetup& stream, const ConsumerFilter& filter,
+                                    size_t most, RecentMessages& recent) {
   ahead_.clear();
   ahead_at_ = ahead_bytes_ = 0;
-  const auto state = stream.store->committed(stream.id);
+  end_batch();
+  const auto state = recent.committed(stream);
   if (!state) return Step::at_end;
   const uint64_t committed = state.value().last_seq;
-  // Acknowledgements remove no pending message, but a limit that overtakes the consumer does.
-  if (state.value().first_seq > next_ && stream.config.retention != Retention::limits)
-    recount(stream, filter, recent);
+  apply_removals(stream, recent, state.value(), next_);
   // Skip the removed front of the stream.
   next_ = std::max(next_, state.value().first_seq);
-  if (!count_near(stream, filter, recent, committed)) return Step::search;
-  if (has_unread_lasts()) {
-    const Step step = read_lasts(stream, most, recent);
-    if (step != Step::at_end) return step;
+  const uint64_t from = next_;
+  if (!has_few_arrivals(committed) || !update_lasts(stream)) return Step::search;
+  if (lasts_) read_lasts(stream, most, recent);
+  if (!lasts_) read_near(stream, filter, most, recent, committed);
+  if (!is_empty()) {
+    check(stream, filter, recent, from);
+    return is_empty() ? Step::search : Step::ready;
   }
-  if (next_ > committed) {
-    pending_ = 0;
-    return Step::at_end;
-  }
-  const Step step = read_near(stream, filter, most, recent, committed);
-  // With other retention, most removals are of consumed messages, and do not change the count.
-  if (step != Step::ready || stream.config.retention != Retention::limits) return step;
-  return defer_possible_last(state.value().removals - removals_);
+  if (!lasts_ && next_ > committed) return Step::at_end;
+  // The search does not check the sequences that were skipped here.
+  if (const auto after = recent.committed(stream))
+    apply_removals(stream, recent, after.value(), from);
+  return Step::search;
 }
 
-// Clients wait for a pending count of 0 to end a listing, and the count may still include `removed`
-// messages. If those can account for everything after the read-ahead, its last message may be the
-// final one. The next read or search then finds that message again, together with what follows it.
-MessageFeed::Step MessageFeed::defer_possible_last(uint64_t removed) {
-  if (pending_ <= ahead_.size() || pending_ - ahead_.size() > removed) return Step::ready;
-  next_ = ahead_.back()->seq;
-  ahead_bytes_ -= static_cast<uint32_t>(ahead_.back()->payload.size());
-  ahead_.pop_back();
-  return ahead_.empty() ? Step::search : Step::ready;
-}
-
-bool MessageFeed::offer(const MessageRef& message) {
-  if (message->seq < next_) return true;
-  if (ahead_.size() >= kNearSequences || ahead_bytes_ >= kNearBytes) return false;
-  if (message->seq > counted_) ++pending_;
-  skip(message->seq);
-  ahead_lasts_ = false;
-  ahead_.push_back(message);
-  ahead_bytes_ += static_cast<uint32_t>(message->payload.size());
-  return true;
-}
-
-// The count of last_per_subject messages is corrected as they are read.
-void MessageFeed::recount(const StreamSetup& stream, const ConsumerFilter& filter,
-                          RecentMessages& recent) {
-  const auto state = stream.store->committed(stream.id);
-  if (!state || state.value().removals == removals_ || next_ > counted_) return;
-  if (pending_ == 0 || has_unread_lasts()) return;
-  const uint64_t committed = state.value().last_seq;
-  if (committed >= next_ + kNearSequences) {
-    is_counted_ = false;
-    return;
-  }
-  // A watch of a bucket takes this path for every overwritten value.
-  pending_ = ahead();  // not 0 only after a purge
-  counted_ = next_ - 1;
-  removals_ = state.value().removals;
-  missed_ = true;  // a commit may replace a message before it is counted
-  (void)count_near(stream, filter, recent, committed);
-}
-
-void MessageFeed::drop_lasts(const StreamSetup& stream, RecentMessages& recent) {
-  constexpr size_t kLookedFor = 256;
-  if (!lasts_) return;
-  const size_t end = std::min(lasts_->seqs.size(), lasts_->at + kLookedFor);
-  for (size_t at = lasts_->at; at < end; ++at) {
-    if (lasts_->seqs[at] == kNoMore) continue;
-    const auto message = recent.read(stream, lasts_->seqs[at]);
-    if (message.is_gone()) last_is_gone(lasts_->seqs[at]);
-  }
-}
-
-// Counts the messages that have arrived since the last count. Returns false if that needs a search.
-bool MessageFeed::count_near(const StreamSetup& stream, const ConsumerFilter& filter,
-                             RecentMessages& recent, uint64_t committed) {
-  if (!is_counted_) return false;
-  counted_ = std::max(counted_, std::min(next_ - 1, committed));
-  if (committed > counted_ + kNearSequences) return false;
-  while (counted_ < committed) {
-    const auto message = recent.read(stream, counted_ + 1, committed - counted_);
-    if (message.has_failed()) return false;
-    if (message.is_found() && filter.takes(message.value()->subject)) ++pending_;
-    ++counted_;
-  }
-  return true;
-}
-
-bool MessageFeed::count_new(const StreamSetup& stream, const ConsumerFilter& filter,
-                            RecentMessages& recent) {
-  if (wants_recount_) [[unlikely]] {
-    wants_recount_ = false;
-    rest();
-    recount(stream, filter, recent);
-  }
-  const auto state = stream.store->committed(stream.id);
-  if (!state) return true;
-  const uint64_t committed = state.value().last_seq;
-  // A recovered consumer near the end of its stream can count without a search.
-  if (!is_counted_ && is_empty() && !lasts_ && committed < next_ + kNearSequences) {
-    next_ = std::max(next_, state.value().first_seq);
-    counted_ = next_ - 1;
-    pending_ = 0;
-    removals_ = state.value().removals;
-    is_counted_ = missed_ = true;
-  }
-  const bool counts_replacements = missed_ && counted_ < committed;
-  if (!count_near(stream, filter, recent, committed)) return false;
-  // Another commit may have replaced them in turn.
-  if (counts_replacements)
-    if (const auto after = stream.store->committed(stream.id);
-        after && after.value().removals != state.value().removals)
-      return false;
-  missed_ = false;
-  return true;
-}
-
-// Returns how many messages to read at once from `lasts[at]` on. Nearby messages share one read.
-size_t MessageFeed::close_by(size_t at) const {
-  constexpr size_t kLooked = 8, kApart = 4;
-  const size_t end = at + kLooked;
-  if (end >= lasts_->seqs.size() || lasts_->seqs[end] < lasts_->seqs[at]) return 1;
-  return lasts_->seqs[end] - lasts_->seqs[at] <= kLooked * kApart ? RecentMessages::kAheadMost : 1;
-}
-
-MessageFeed::Step MessageFeed::read_lasts(const StreamSetup& stream, size_t most,
-                                          RecentMessages& recent) {
-  ahead_lasts_ = true;
+void MessageFeed::read_lasts(const StreamSetup& stream, size_t most, RecentMessages& recent) {
+  most = std::min<size_t>(most, kNearSequences);
+  const std::vector<uint64_t> seqs = lasts_->list(0, most + kLookedAhead);
   size_t bytes = 0;
-  for (uint64_t looked = 0; has_unread_lasts(); ++looked, ++lasts_->at) {
-    if (ahead_.size() >= most || looked == kNearSequences || bytes >= kNearBytes) break;
-    if (lasts_->seqs[lasts_->at] == kNoMore) continue;
-    const auto message = recent.read(stream, lasts_->seqs[lasts_->at], close_by(lasts_->at));
+  for (size_t at = 0; at < seqs.size() && ahead_.size() < most && bytes < kNearBytes; ++at) {
+    auto message = recent.read(stream, seqs[at], close_by(std::span(seqs).subspan(at)));
     if (message.has_failed()) break;
-    if (message.is_found()) {
-      bytes += message.value()->payload.size();
-      ahead_.push_back(message.value());
-    } else {
-      last_is_gone(lasts_->seqs[lasts_->at]);
+    if (message.is_gone()) {
+      lasts_->erase({seqs[at], seqs[at]});
+      continue;
     }
+    bytes += message.value()->payload.size();
+    ahead_.push_back(std::move(message).value());
   }
   ahead_bytes_ = static_cast<uint32_t>(bytes);
-  if (!ahead_.empty()) return Step::ready;
-  if (has_unread_lasts()) return Step::search;
-  lasts_.reset();
-  return Step::at_end;
+  if (lasts_->size() == 0) lasts_.reset();
 }
 
-// The message was replaced or deleted. A replacement is counted as a new message.
-void MessageFeed::last_is_gone(uint64_t& seq) {
-  seq = kNoMore;
-  missed_ = true;
-  if (pending_ > 0) --pending_;
-}
-
-MessageFeed::Step MessageFeed::read_near(const StreamSetup& stream, const ConsumerFilter& filter,
-                                         size_t most, RecentMessages& recent, uint64_t committed) {
-  ahead_lasts_ = false;
+void MessageFeed::read_near(const StreamSetup& stream, const ConsumerFilter& filter, size_t most,
+                            RecentMessages& recent, uint64_t committed) {
   size_t bytes = 0;
   // Reads one extra message, to learn whether the last requested one is the final one.
   for (uint64_t looked = 0; next_ <= committed && ahead_.size() <= most; ++looked, ++next_) {
@@ -186,100 +103,190 @@ MessageFeed::Step MessageFeed::read_near(const StreamSetup& stream, const Consum
         {committed - next_ + 1, uint64_t{most} + 1 - ahead_.size(), kNearSequences - looked});
     auto message = recent.read(stream, next_, likely);
     if (message.has_failed()) break;
-    missed_ = missed_ || message.is_gone();
     if (message.is_gone() || !filter.takes(message.value()->subject)) continue;
+    if (backlog_ > 0) --backlog_;
     bytes += message.value()->payload.size();
     ahead_.push_back(std::move(message).value());
   }
   ahead_bytes_ = static_cast<uint32_t>(bytes);
-  if (next_ > committed) pending_ = ahead_.size();  // now exact
-  if (!ahead_.empty()) return Step::ready;
-  return next_ > committed ? Step::at_end : Step::search;
+  if (next_ > counted_) set_backlog(0, std::min(next_ - 1, committed));
 }
 
-MessageSearch MessageFeed::search(size_t most) const {
+// Applies the stream's changes from the sequence `from` on, as far as that is possible without a search.
+void MessageFeed::check(const StreamSetup& stream, const ConsumerFilter& filter,
+                        RecentMessages& recent, uint64_t from) {
+  is_checked_ = true;
+  const bool has_current_lasts = update_lasts(stream);
+  auto state = recent.committed(stream);
+  if (!state) return;
+  const size_t before = held();
+  apply_removals(stream, recent, state.value(), from);
+  // The replacement of a dropped message may be newer than `state`.
+  if (held() < before) state = recent.committed(stream);
+  if (!state) return;
+  if (has_current_lasts)
+    count_ = std::max(count_, count_backlog(stream, filter, recent, state.value()));
+  else
+    drop_removed_ahead(stream, recent);
+}
+
+// Acknowledged messages precede `from`, so their removal causes no recount.
+void MessageFeed::apply_removals(const StreamSetup& stream, RecentMessages& recent,
+                                 const store::CommittedState& state, uint64_t from) {
+  if (state.removals == removals_) return;
+  const bool has_ahead = !lasts_ && !is_empty();
+  if ((has_ahead || (is_counted_ && backlog_ > 0)) && from < state.gapless_from &&
+      may_have_lost(stream, removals_, {from, counted_})) {
+    if (backlog_ > 0) is_counted_ = false;
+    if (has_ahead && !drop_removed_ahead(stream, recent)) return;
+  }
+  removals_ = state.removals;
+}
+
+// False: the read-ahead may still have a removed message, because its index is not in memory.
+bool MessageFeed::drop_removed_ahead(const StreamSetup& stream, RecentMessages& recent) {
+  std::vector<uint64_t> seqs;
+  seqs.reserve(ahead_.size() - ahead_at_);
+  for (size_t at = ahead_at_; at < ahead_.size(); ++at) seqs.push_back(ahead_[at]->seq);
+  const auto found = stream.store->find_removed(stream.id, seqs);
+  if (found) drop_ahead(found.value().removed);
+  if (found && found.value().unknown.empty()) return true;
+  // Reading them again settles it, unless a search has only just done so.
+  if (count_ == Count::outdated) {
+    rest();
+    is_counted_ = false;
+    return true;
+  }
+  recent.note_unverified();
+  return false;
+}
+
+// `removed` is sorted.
+void MessageFeed::drop_ahead(const std::vector<uint64_t>& removed) {
+  if (removed.empty()) return;
+  const auto is_removed = [&removed](const MessageRef& message) {
+    return std::ranges::binary_search(removed, message->seq);
+  };
+  ahead_.erase(
+      std::remove_if(ahead_.begin() + static_cast<ptrdiff_t>(ahead_at_), ahead_.end(), is_removed),
+      ahead_.end());
+  count_ = std::min(count_, Count::incomplete);
+  if (!lasts_) return;
+  for (const uint64_t seq : removed) lasts_->erase({seq, seq});
+  if (lasts_->size() == 0) lasts_.reset();
+}
+
+bool MessageFeed::update_lasts(const StreamSetup& stream) {
+  if (!lasts_) return true;
+  const size_t before = lasts_->size();
+  const bool is_current = lasts_->update(stream, store::Patience::now).ok();
+  if (lasts_->size() < before) {
+    count_ = std::min(count_, Count::incomplete);
+    drop_erased_lasts();
+  }
+  return is_current;
+}
+
+void MessageFeed::drop_erased_lasts() {
+  std::vector<uint64_t> erased;
+  for (size_t at = ahead_at_; at < ahead_.size(); ++at)
+    if (!lasts_->contains(ahead_[at]->seq)) erased.push_back(ahead_[at]->seq);
+  drop_ahead(erased);
+  if (lasts_left() == 0) lasts_.reset();
+}
+
+MessageFeed::Count MessageFeed::count_backlog(const StreamSetup& stream,
+                                              const ConsumerFilter& filter, RecentMessages& recent,
+                                              const store::CommittedState& state) {
+  if (next_ > state.last_seq) {
+    set_backlog(0, state.last_seq);
+  } else if (filter.takes_all() && next_ >= state.gapless_from) {
+    set_backlog(state.last_seq - next_ + 1, state.last_seq);
+  } else if (!is_counted_) {
+    const auto counted = filter.count(*stream.store, stream.id, next_, store::Patience::now);
+    if (!counted) return Count::outdated;
+    set_backlog(counted.value().messages, counted.value().through);
+  }
+  if (counted_ >= state.last_seq) return Count::exact;
+  if (!has_few_arrivals(state.last_seq)) return Count::incomplete;
+  bool has_gaps = false;
+  for (counted_ = std::max(counted_, next_ - 1); counted_ < state.last_seq; ++counted_) {
+    const auto message = recent.read(stream, counted_ + 1, state.last_seq - counted_);
+    if (message.has_failed()) return Count::incomplete;
+    if (message.is_gone())
+      has_gaps = true;
+    else if (filter.takes(message.value()->subject))
+      ++backlog_;
+  }
+  if (!has_gaps || backlog_ > 0) return Count::exact;
+  // Another commit may have replaced the new messages in turn.
+  const auto after = stream.store->committed(stream.id);
+  return after && after.value().removals == state.removals ? Count::exact : Count::incomplete;
+}
+
+void MessageFeed::set_backlog(uint64_t messages, uint64_t through) {
+  backlog_ = messages;
+  counted_ = through;
+  is_counted_ = true;
+}
+
+bool MessageFeed::offer(const MessageRef& message, const RecentMessages& recent) {
+  if (message->seq < next_) return true;
+  if (ahead_.size() >= kNearSequences || ahead_bytes_ >= kNearBytes) return false;
+  if (is_empty()) removals_ = recent.removals();
+  skip(message->seq);
+  ahead_.push_back(message);
+  ahead_bytes_ += static_cast<uint32_t>(message->payload.size());
+  return true;
+}
+
+MessageSearch MessageFeed::search(size_t most) {
+  // Another search would follow the delivery of a single message, so one search does both.
+  if (ahead_.size() - ahead_at_ <= 1) rest();
   MessageSearch search;
   search.from = next_;
-  search.most = std::min(most, kLookedUpAtOnce) + 1;
-  search.count = is_counted_ ? std::max(counted_ + 1, next_) : next_;
-  if (!lasts_) return search;
-  const auto from = lasts_->seqs.begin() + static_cast<ptrdiff_t>(lasts_->at);
-  const auto left = std::min<size_t>(lasts_->seqs.size() - lasts_->at, search.most);
-  search.listed.assign(from, from + static_cast<ptrdiff_t>(left));
+  if (is_empty() && most > 0) search.most = std::min(most, kLookedUpAtOnce) + 1;
+  search.counts = true;
+  if (is_counted_) search.backlog = {backlog_, counted_, next_, removals_};
+  if (lasts_) search.lasts = *lasts_;
   return search;
-}
-
-MessageSearch MessageFeed::confirm_end(size_t most) {
-  rest();
-  MessageSearch wanted = search(most);
-  wanted.count = next_;
-  wanted.confirms_end = true;
-  return wanted;
 }
 
 void MessageFeed::found(FoundMessages found) {
   if (found.failed) return;
-  if (found.counted) {
-    const bool is_whole = found.counted->from <= next_;
-    pending_ = (is_whole ? lasts_left() : pending_) + found.counted->messages;
-    counted_ = found.counted->through;
-    if (is_whole) removals_ = found.counted->removals;
-    is_counted_ = true;
+  if (!found.messages.empty()) {
+    ahead_bytes_ = static_cast<uint32_t>(found.bytes);
+    ahead_ = std::move(found.messages);
+    ahead_at_ = 0;
   }
-  missed_ = found.missed && !found.confirms_end;
-  ahead_bytes_ = static_cast<uint32_t>(found.bytes);
-  ahead_ = std::move(found.messages);
-  ahead_at_ = 0;
-  ahead_lasts_ = has_unread_lasts();
-  if (ahead_lasts_) {
-    size_t at = 0;
-    for (uint64_t looked = 0; looked < found.next; ++looked, ++lasts_->at) {
-      if (at < ahead_.size() && ahead_[at]->seq == lasts_->seqs[lasts_->at])
-        ++at;
-      else if (lasts_->seqs[lasts_->at] != kNoMore)
-        last_is_gone(lasts_->seqs[lasts_->at]);
-    }
-    return;
+  if (found.lasts) {
+    lasts_ = std::make_unique<LastMessages>(std::move(*found.lasts));
+    drop_erased_lasts();
   }
   next_ = found.next;
-  for (const MessageRef& message : ahead_) pending_ += message->seq > counted_ ? 1 : 0;
-  counted_ = std::max(counted_, next_ - 1);
-  if (found.at_end && next_ > counted_ && !found.confirms_end) pending_ = ahead_.size();
+  set_backlog(found.backlog.messages, found.backlog.through);
+  is_checked_ = false;
+  count_ = Count::exact;
 }
 
 void MessageFeed::pop() {
+  if (lasts_) {
+    lasts_->erase({0, front()->seq});
+    if (lasts_->size() == 0) lasts_.reset();
+  }
   ++ahead_at_;
-  if (pending_ > 0) --pending_;
-}
-
-uint64_t MessageFeed::next_seq() const {
-  const bool some = !ahead_lasts_ && ahead_at_ < ahead_.size();
-  return some ? ahead_[ahead_at_]->seq : next_;
-}
-
-size_t MessageFeed::lasts_left() const {
-  if (!lasts_) return 0;
-  const auto from = lasts_->seqs.begin() + static_cast<ptrdiff_t>(lasts_->at);
-  const auto gone = std::count(from, lasts_->seqs.end(), kNoMore);
-  return lasts_->seqs.size() - lasts_->at - static_cast<size_t>(gone) +
-         (ahead_lasts_ ? ahead_.size() - ahead_at_ : 0);
 }
 
 void MessageFeed::refilter(uint64_t seq) {
   rest();
-  if (lasts_left() == 0) *this = MessageFeed(seq);
+  if (!lasts_) *this = MessageFeed(seq);
   is_counted_ = false;
+  end_batch();
 }
 
 void MessageFeed::rest() {
-  if (ahead_at_ < ahead_.size()) {
-    const uint64_t seq = ahead_[ahead_at_]->seq;
-    if (ahead_lasts_)
-      while (lasts_->seqs[--lasts_->at] != seq) {
-      }
-    else
-      next_ = seq;
-  }
+  if (!lasts_) backlog_ += held();
+  next_ = next_seq();
   ahead_ = {};
   ahead_at_ = ahead_bytes_ = 0;
 }

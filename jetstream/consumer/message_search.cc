@@ -42,7 +42,7 @@ Result<ConsumerStart> start_at_last(const StreamSetup& stream, const store::Subj
 
 Result<ConsumerStart> start_at_last_per_subject(const StreamSetup& stream,
                                                 const store::SubjectFilter& filter,
-                                                uint64_t first_seq) {
+                                                const store::CommittedState& state) {
   constexpr uint64_t kBytesOfSubject = 48;  // in a vector and a hash table that double
   const size_t most = to_size(
       std::min<uint64_t>(kSubjectsMost, room_in_transit(stream.memory()) / kBytesOfSubject));
@@ -59,9 +59,9 @@ Result<ConsumerStart> start_at_last_per_subject(const StreamSetup& stream,
   ConsumerStart start;
   start.lasts = std::move(lasts).value();
   start.first_seq = through + 1;
-  start.pending = {start.lasts.size(), through, start.first_seq};
+  start.pending = {start.lasts.size(), through, start.first_seq, state.removals};
   start.told_seq =
-      std::max({start.lasts.empty() ? through : start.lasts.front(), first_seq, uint64_t{1}});
+      std::max({start.lasts.empty() ? through : start.lasts.front(), state.first_seq, uint64_t{1}});
   return start;
 }
 
@@ -118,7 +118,57 @@ size_t read_messages(const StreamSetup& stream, std::span<const uint64_t> sequen
     found.bytes += message.value().headers.size() + message.value().payload.size();
     found.messages.push_back(keep(std::move(message).value()));
   }
+  found.failed = looked == 0 && !sequences.empty();
   return looked;
+}
+
+Result<void> read_matching(const StreamSetup& stream, const MessageSearch& search,
+                           FoundMessages& found) {
+  if (search.most == 0) return {};
+  const auto state = stream.store->committed(stream.id);
+  if (!state) return state.error();
+  // The extra sequence shows whether the last requested message is the final one.
+  auto listed =
+      stream.store->list(stream.id, search.filter->for_store(), search.from, search.most + 1);
+  if (!listed) return listed.take_error();
+  std::vector<uint64_t>& sequences = listed.value();
+  const bool has_more = sequences.size() > search.most;
+  if (has_more) sequences.pop_back();
+  const size_t looked = read_messages(stream, sequences, found);
+  if (looked > 0) found.next = sequences[looked - 1] + 1;
+  if (looked == sequences.size() && !has_more)
+    found.next = std::max(found.next, state.value().last_seq + 1);
+  return {};
+}
+
+Result<void> read_first_lasts(const StreamSetup& stream, const MessageSearch& search,
+                              FoundMessages& found) {
+  LastMessages& lasts = found.lasts.emplace(*search.lasts);
+  PIPIT_TRY(lasts.update(stream, store::Patience::wait));
+  std::vector<uint64_t> sequences = lasts.list(0, search.most);
+  sequences.resize(read_messages(stream, sequences, found));
+  auto message = found.messages.begin();
+  for (const uint64_t seq : sequences) {
+    if (message != found.messages.end() && (*message)->seq == seq)
+      ++message;
+    else
+      lasts.erase({seq, seq});
+  }
+  return {};
+}
+
+// Counts the matches after the messages that were found.
+Result<store::Counted> count_rest(const StreamSetup& stream, const MessageSearch& search,
+                                  const FoundMessages& found) {
+  const std::optional<store::Counted>& before = search.backlog;
+  const uint64_t read = search.lasts ? 0 : found.messages.size();
+  if (!before || found.next > before->through || found.missed || before->messages < read ||
+      may_have_lost(stream, before->removals, {search.from, before->through}))
+    return search.filter->count(*stream.store, stream.id, found.next);
+  // This count covers only new messages, so it must not replace the filter's running count.
+  auto counted = stream.store->count(stream.id, search.filter->for_store(), before->through + 1);
+  if (counted) counted.value().messages += before->messages - read;
+  return counted;
 }
 
 }  // namespace
@@ -160,7 +210,7 @@ Result<ConsumerStart> find_start(const StreamSetup& stream, const ConsumerConfig
     case DeliverPolicy::last_per_subject:
       // With one message per subject, all messages are the last of their subjects.
       if (stream.config.max_msgs_per_subject == 1) break;
-      return start_at_last_per_subject(stream, wanted, state.first_seq);
+      return start_at_last_per_subject(stream, wanted, state);
   }
   return start_at(stream, wanted, std::max(seq, state.first_seq));
 }
@@ -182,47 +232,44 @@ Result<ConsumerStart> start_again(const StreamSetup& stream, const ConsumerConfi
 
 FoundMessages find_messages(const StreamSetup& stream, const MessageSearch& search) {
   FoundMessages found;
-  PIPIT_ASSERT(search.filter || (!search.listed.empty() && !search.count));
-  const store::SubjectFilter wanted =
-      search.filter ? search.filter->for_store() : store::SubjectFilter();
-  const auto state = stream.store->committed(stream.id);
-  if (!state) return found.failed = true, found;
-  found.confirms_end = search.confirms_end;
-  if (search.count) {
-    // A count that starts after the search covers only new messages, so it must not replace the
-    // filter's running count.
-    const auto counted = *search.count == search.from
-                             ? search.filter->count(*stream.store, stream.id, search.from)
-                             : stream.store->count(stream.id, wanted, *search.count);
-    if (!counted) return found.failed = true, found;
-    found.counted = counted.value();
-  }
-  std::vector<uint64_t> sequences = search.listed;
-  const uint64_t searched_through = found.counted ? found.counted->through : state.value().last_seq;
-  bool has_more = false;
-  if (sequences.empty()) {
-    // The extra sequence shows whether the last requested message is the final one.
-    auto listed = stream.store->list(stream.id, wanted, search.from, search.most + 1);
-    if (!listed) return found.failed = true, found;
-    sequences = std::move(listed).value();
-    if (search.confirms_end && found.counted)
-      sequences.erase(std::ranges::upper_bound(sequences, searched_through), sequences.end());
-    has_more = sequences.size() > search.most;
-    if (has_more) sequences.pop_back();
-  }
-  const size_t looked = read_messages(stream, sequences, found);
-  const auto after = stream.store->committed(stream.id);
-  found.missed = found.missed || !after || after.value().removals != state.value().removals;
-  const bool all = looked == sequences.size();
-  found.failed = looked == 0 && !all;
+  PIPIT_ASSERT(search.listed.empty() ? search.filter != nullptr : !search.counts);
   if (!search.listed.empty()) {
-    found.next = looked;
+    // The messages of a deleted stream would look removed.
+    found.failed = !stream.store->committed(stream.id);
+    if (!found.failed) found.next = read_messages(stream, search.listed, found);
     return found;
   }
-  found.at_end = all && !has_more;
-  found.next = looked == 0 ? search.from : sequences[looked - 1] + 1;
-  if (found.at_end) found.next = std::max(found.next, searched_through + 1);
+  found.next = search.from;
+  if (!(search.lasts ? read_first_lasts(stream, search, found)
+                     : read_matching(stream, search, found)))
+    found.failed = true;
+  if (found.failed || !search.counts) return found;
+  const auto counted = count_rest(stream, search, found);
+  found.failed = !counted;
+  if (counted) found.backlog = {counted.value().messages, counted.value().through};
   return found;
+}
+
+store::RemovedMessages find_removed_on_disk(const StreamSetup& stream,
+                                            const std::vector<uint64_t>& seqs) {
+  constexpr size_t kListedAtOnce = 64;
+  store::RemovedMessages found;
+  for (auto seq = seqs.begin(); seq != seqs.end();) {
+    const auto listed = stream.store->list(stream.id, {}, *seq, kListedAtOnce);
+    if (!listed) {
+      found.unknown.assign(seq, seqs.end());
+      break;
+    }
+    const std::vector<uint64_t>& live = listed.value();
+    for (; seq != seqs.end() && (live.size() < kListedAtOnce || *seq <= live.back()); ++seq)
+      if (!std::ranges::binary_search(live, *seq)) found.removed.push_back(*seq);
+  }
+  return found;
+}
+
+bool may_have_lost(const StreamSetup& stream, uint64_t since, store::SequenceRange range) {
+  const auto removed = stream.store->removed_since(stream.id, since, range, 0);
+  return !removed || !removed.value().ranges;
 }
 
 }  // namespace pipit::js

@@ -5,6 +5,7 @@
 #include <optional>
 #include <vector>
 
+#include "jetstream/consumer/last_messages.h"
 #include "jetstream/consumer/recent_messages.h"
 #include "jetstream/setup/consumer_setup.h"
 #include "jetstream/setup/stream_setup.h"
@@ -32,20 +33,26 @@ struct MessageSearch {
   uint64_t from = 0;
   size_t most = 0;                // the maximum number of messages
   std::vector<uint64_t> listed;   // if not empty, reads these instead of using the filter
-  std::optional<uint64_t> count;  // also counts the matches from this sequence on
-  // The count decides whether a listing ends, so the search returns no message that is newer than the count.
-  bool confirms_end = false;
+  // Afterwards, counts the matches from FoundMessages::next on. Not with `listed`.
+  bool counts = false;
+  std::optional<store::Counted> backlog;  // an earlier count from `from` on
+  std::optional<LastMessages> lasts;      // if set, reads the first of these, and stays at `from`
 };
 struct FoundMessages {
   std::vector<MessageRef> messages;
   size_t bytes = 0;     // the memory that the messages occupy
   uint64_t next = 0;    // the next sequence; with `listed`, how many were examined
-  bool at_end = false;  // no further message matches
-  std::optional<store::Counted> counted;
-  bool failed = false;        // to be tried again later
-  bool missed = false;        // a message was deleted after it was counted
-  bool confirms_end = false;  // as in MessageSearch
+  store::Counted backlog;             // only `messages` and `through` are set
+  std::optional<LastMessages> lasts;  // those of the search that still exist
+  bool failed = false;                // to be tried again later
+  bool missed = false;                // a message was deleted between its listing and its read
 };
 FoundMessages find_messages(const StreamSetup& stream, const MessageSearch& search);
+
+// Store::find_removed() for a thread that may wait. `unknown` has the sequences whose index the disk could not read.
+store::RemovedMessages find_removed_on_disk(const StreamSetup& stream,
+                                            const std::vector<uint64_t>& seqs);
+// [any thread] False if the store knows that it has removed nothing in `range` since CommittedState::removals was `since`.
+bool may_have_lost(const StreamSetup& stream, uint64_t since, store::SequenceRange range);
 
 }  // namespace pipit::js

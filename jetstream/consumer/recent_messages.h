@@ -9,7 +9,6 @@
 #include <cstdint>
 #include <memory>
 #include <utility>
-#include <vector>
 
 #include "jetstream/setup/stream_setup.h"
 #include "jetstream/store/message_block.h"
@@ -61,25 +60,19 @@ class RecentMessages {
     slot = keep(std::move(found).value());
     return slot;
   }
-  // True if the message is known to be deleted. For a run of `likely` messages it asks only the index.
-  bool is_gone(const StreamSetup& stream, uint64_t seq, uint64_t likely) {
-    if (!kept_) kept_ = std::make_unique<Kept>();
-    Kept& kept = *kept_;
-    if (!kept.lists(seq) && likely > 2 && !kept.has_read(seq)) {
-      const size_t most = std::min(to_size(likely), kAheadMost);
-      if (auto listed = stream.store->list(stream.id, {}, seq, most, store::Patience::now)) {
-        kept.listed_from = seq;
-        kept.listed = std::move(listed).value();
-      }
+  // Store::committed(). Afterwards, read() returns no message that was removed before this call.
+  Result<store::CommittedState> committed(const StreamSetup& stream) {
+    auto state = stream.store->committed(stream.id);
+    if (state && state.value().removals != removals_) {
+      removals_ = state.value().removals;
+      forget();
     }
-    if (kept.lists(seq)) return !std::ranges::binary_search(kept.listed, seq);
-    if (const auto message = read(stream, seq); !message.has_failed()) return message.is_gone();
-    const auto indexed = stream.store->find_removed(stream.id, std::array{seq});
-    has_unverified_ = has_unverified_ || !indexed || !indexed.value().unknown.empty();
-    return indexed && !indexed.value().removed.empty();
+    return state;
   }
-  // True if is_gone() could not check a message since the last call, so a consumer may have
-  // delivered a deleted one.
+  // CommittedState::removals of that call.
+  uint64_t removals() const { return removals_; }
+  // A consumer could not check a message that it has read earlier, and so may deliver a deleted one.
+  void note_unverified() { has_unverified_ = true; }
   bool take_unverified() { return std::exchange(has_unverified_, false); }
   void forget() {
     kept_.reset();
@@ -92,16 +85,7 @@ class RecentMessages {
     std::array<MessageRef, kSingle> single;
     std::array<store::BlockRef, kBlocks> blocks;
     size_t latest = 0;
-    std::vector<uint64_t> listed;  // the sequences of the first messages from `listed_from` on
-    uint64_t listed_from = 0;
 
-    bool lists(uint64_t seq) const {
-      return !listed.empty() && listed_from <= seq && seq <= listed.back();
-    }
-    bool has_read(uint64_t seq) {
-      const MessageRef& slot = single[seq % kSingle];
-      return (slot && slot->seq == seq) || block_of(seq) != nullptr;
-    }
     const store::BlockRef* block_of(uint64_t seq) {
       if (blocks[latest] && blocks[latest]->covers(seq)) return &blocks[latest];
       for (size_t i = 0; i < kBlocks; ++i)
@@ -117,6 +101,7 @@ class RecentMessages {
   std::unique_ptr<Kept> kept_;
   uint64_t next_ = 0;  // the sequence after the last read
   size_t run_ = 0;     // the number of sequential reads before it, in this turn
+  uint64_t removals_ = 0;
   bool has_unverified_ = false;
 };
 

@@ -241,6 +241,16 @@ Result<FileSnapshot::Tally> FileSnapshot::count_entries(const SubjectFilter& fil
   return tally;
 }
 
+Result<RemovedRanges> FileStore::removed_since(StreamId id, uint64_t since, SequenceRange within,
+                                               size_t most) {
+  const std::lock_guard lock(mutex_);
+  auto found = stream_of(id);
+  if (!found) return found.take_error();
+  Stream& stream = *found.value();
+  stream.removals.begin(stream.messages);
+  return RemovedRanges{stream.removals.count(), stream.removals.find(since, within, most)};
+}
+
 Result<Counted> FileStore::count_again(StreamId id, const SubjectFilter& filter, uint64_t from,
                                        const Counted& before, Patience patience) {
   std::unique_lock lock(mutex_);

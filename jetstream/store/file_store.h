@@ -142,6 +142,9 @@ class NoListener final : public StoreListener {
   void lost(StreamId, SequenceRange) override {}
 };
 
+// What records count for among the pending bytes: each also holds a step of the undo, and its acknowledgement.
+constexpr size_t pending_size(size_t bytes, size_t records) { return bytes + 48 * records; }
+
 class FileStore final : public Store {
  public:
   // Takes over the directory of `vfs`, which nobody else may use. Everything outlives the store.
@@ -192,6 +195,8 @@ class FileStore final : public Store {
   Result<std::vector<uint64_t>> list(StreamId id, const SubjectFilter& filter, uint64_t seq,
                                      size_t most, Patience patience = Patience::wait) override;
   Result<RemovedMessages> find_removed(StreamId id, std::span<const uint64_t> seqs) override;
+  Result<RemovedRanges> removed_since(StreamId id, uint64_t since, SequenceRange within,
+                                      size_t most) override;
   Lookup<StoredMessage> last(StreamId id, std::string_view subject) override;
   Lookup<StoredMessage> read_now(StreamId id, uint64_t seq) override;
   Lookup<StoredMessage> last_now(StreamId id, std::string_view subject) override;
@@ -298,8 +303,6 @@ class FileStore final : public Store {
     uint32_t number_before = 0, records_before = 0;
     std::shared_ptr<File> file;
   };
-  // What records count for among the pending bytes: each also holds a step of the undo, and its acknowledgement.
-  static size_t pending_size(size_t bytes, size_t records) { return bytes + 48 * records; }
   // What a batch was before a group came into it.
   struct Mark {
     Mark(const Batch& batch, const std::shared_ptr<Stream>& stream, Ticket next,

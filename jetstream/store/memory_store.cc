@@ -148,6 +148,26 @@ Result<CommittedState> MemoryStore::committed(StreamId id, Patience) {
                         .removals = stream->removals};
 }
 
+Result<RemovedRanges> MemoryStore::removed_since(StreamId id, uint64_t since, SequenceRange within,
+                                                 size_t most) {
+  constexpr uint64_t kMaxVisited = 65536;  // publishers wait for the stream's lock
+  auto held = hold(id);
+  if (!held) return held.take_error();
+  const Hold& stream = held.value();
+  if (stream->messages.size() > MemoryStream::kShortBacklog)
+    stream->removed_lately.begin(stream->removals, stream->messages.size(), stream->bytes);
+  std::vector<SequenceRange> ranges;
+  const auto add = [&](uint64_t seq, std::string_view) {
+    if (seq >= within.first && seq <= within.last && ranges.size() <= most)
+      ranges.push_back({seq, seq});
+  };
+  RemovedRanges found{stream->removals, {}};
+  if (stream->removals - since <= kMaxVisited &&
+      stream->removed_lately.visit(since, stream->removals, add) && ranges.size() <= most)
+    found.ranges = std::move(ranges);
+  return found;
+}
+
 Result<RemovedMessages> MemoryStore::find_removed(StreamId id, std::span<const uint64_t> seqs) {
   auto stream = hold(id);
   if (!stream) return stream.take_error();

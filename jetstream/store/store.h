@@ -91,6 +91,13 @@ struct RemovedMessages {
   std::vector<uint64_t> unknown;  // their index is not in memory
 };
 
+// The result of Store::removed_since().
+struct RemovedRanges {
+  uint64_t removals = 0;  // as in CommittedState
+  // In no order, and perhaps with sequences that never had a message. Nothing: they are not known, or too many.
+  std::optional<std::vector<SequenceRange>> ranges;
+};
+
 constexpr int64_t kNeverExpires = std::numeric_limits<int64_t>::max();
 // A time, so much later: at most the last that can be told. A span is not negative.
 constexpr int64_t later(int64_t ts_ns, int64_t span_ns) {
@@ -347,6 +354,10 @@ class Store {
                                              size_t most, Patience patience = Patience::wait) = 0;
   // Returns which of these sorted, committed sequences have no message. It reads no record, and does not wait for the disk.
   virtual Result<RemovedMessages> find_removed(StreamId id, std::span<const uint64_t> seqs) = 0;
+  // The sequences of `within` that readers have lost since CommittedState::removals was `since`, in at most `most` ranges. The
+  // store records a bounded number of removals after each call. It does not wait for the disk.
+  virtual Result<RemovedRanges> removed_since(StreamId id, uint64_t since, SequenceRange within,
+                                              size_t most) = 0;
   // The newest message of a subject.
   virtual Lookup<StoredMessage> last(StreamId id, std::string_view subject) = 0;
   // read() and last() for whoever must not wait: Errc::timeout where the disk or much reading would

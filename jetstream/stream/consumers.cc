@@ -496,6 +496,7 @@ std::optional<ConsumerStats> Consumers::stats(std::string_view name) const {
   Consumer* const one = find(name);
   if (one == nullptr) return {};
   if (one->selective_at() != 0) one->skip(examined_);
+  (void)one->update_lasts();
   return one->stats();
 }
 
@@ -570,7 +571,7 @@ void Consumers::wake_matching() {
   constexpr uint64_t kReadCost = 4, kRunCost = 64;
   // Limits the memory of the messages that are handed over. Consumers read further ones themselves.
   constexpr size_t kHandedBytesMost = 1u << 20;
-  const auto state = stream().store->committed(stream().id);
+  const auto state = recent_.committed(stream());
   if (!state) return;
   const uint64_t committed = state.value().last_seq;
   if (committed <= examined_) return;

@@ -86,8 +86,6 @@ class Consumers final : public Receiver, public Consumer::World {
   void messages_went();
   // Called after a commit. If messages were removed, schedules a check of the unacknowledged ones.
   void have_gone();
-  // A client has deleted this message.
-  void deleted(uint64_t seq);
   // A purge has deleted all messages before `below`, and those before `matching_below` that match `pattern`.
   void purged(uint64_t below, std::string_view pattern = {}, uint64_t matching_below = 0);
   // Calls `then` when the messages that were acknowledged so far have been examined and deleted. Of a large backlog it awaits

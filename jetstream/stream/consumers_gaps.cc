@@ -28,10 +28,6 @@ bool takes_only(const ConsumerFilter& filter, std::string_view pattern) {
 
 }  // namespace
 
-void Consumers::deleted(uint64_t seq) {
-  for (const auto& [name, consumer] : all_) consumer->deleted(seq);
-}
-
 void Consumers::purged(uint64_t below, std::string_view pattern, uint64_t matching_below) {
   recent_.forget();
   for (const auto& [name, consumer] : all_) {
