@@ -33,7 +33,7 @@ struct StoredConsumer {
   proto::Timestamp created;
   ConsumerConfig config;
   // In a work queue, each job from this sequence on that the consumer has passed was acknowledged.
-  // 0: unknown.
+  // In an interest stream, delivery continues here at the earliest after an update of the filters. 0: unknown.
   uint64_t proven_from = 0;
 };
 std::string write_stored_consumer(const StoredConsumer& consumer);

@@ -70,6 +70,8 @@ void Consumer::update(ConsumerRef setup) {
   if (filters) {
     feed_.refilter(place().stream + 1);
     proven_from_ = feed_.next_seq();
+    // A work queue keeps skipped jobs in any case, and the next start delivers them.
+    is_refiltered_ = world_.stream().config.retention != Retention::workqueue;
     forget_search();
   }
   set_keys();
@@ -235,6 +237,7 @@ void Consumer::reset(uint64_t seq, const ConsumerStart& start) {
   extras_.make().reset_ns = world_.date_ns();
   feed_ = MessageFeed(start);
   proven_from_ = start.first_seq;
+  is_refiltered_ = false;
   if (transient_) transient_->again.clear(), transient_->advised.clear();
   forget_search();
   looked_through_ = 0;
@@ -244,9 +247,23 @@ void Consumer::reset(uint64_t seq, const ConsumerStart& start) {
 
 Interest::Need Consumer::need(uint64_t seq, std::string_view subject) const {
   if (seq < state_.begins_at() || !filter().takes(subject)) return Interest::Need::none;
-  if (state_.needs(seq) || (jobs_ && jobs_->held() > 0 && jobs_->keys()->holds(seq, subject)))
+  // The earlier filters have passed this message, so the feed does not return to it.
+  const bool is_skipped = is_refiltered_ && seq < proven_from_ &&
+                          state_.pending().find(seq) == state_.pending().end() &&
+                          state_.next_counted(seq) != seq &&
+                          (feed_.lasts() == nullptr || !feed_.lasts()->contains(seq));
+  if ((!is_skipped && state_.needs(seq)) ||
+      (jobs_ && jobs_->held() > 0 && jobs_->keys()->holds(seq, subject)))
     return Interest::Need::waiting;
   return seq >= proven_from_ ? Interest::Need::done : Interest::Need::none;
+}
+
+void Consumer::is_kept_at(uint64_t whole, uint64_t proven_from) {
+  notes_.whole = whole;
+  if (proven_from == 0) return;
+  proven_from_ = std::min(proven_from_, proven_from);
+  is_refiltered_ = world_.stream().config.retention == Retention::interest;
+  if (is_refiltered_) looked_through_ = proven_from_ - 1;
 }
 
 uint64_t Consumer::first_needed() const {
@@ -461,8 +478,12 @@ Result<store::Ticket> Consumer::write_notes(Save what, bool is_awaited) {
   const bool all = is_whole || noted_bytes_ > kNotedMost + state_.encoded_bytes() +
                                                   (jobs_ ? jobs_->memory_bytes() / 16 : 0);
   if (what == Save::all) notes_ = {};  // another note may have reused the sequence
-  const bool is_queue = world_.stream().config.retention == Retention::workqueue;
-  auto kept = all ? notes.keep(*setup_, state_, notes_, is_queue ? proven_from_ : 0,
+  const Retention retention = world_.stream().config.retention;
+  // A start restores neither a narrowed filter nor the list of last_per_subject, so it must not skip what they have passed.
+  const bool stores_position =
+      retention == Retention::workqueue || (retention == Retention::interest && is_refiltered_ &&
+                                            !filter().is_narrowed() && feed_.lasts() == nullptr);
+  auto kept = all ? notes.keep(*setup_, state_, notes_, stores_position ? proven_from_ : 0,
                                jobs_ ? jobs_->encode() : std::string())
                   : notes.add(name(), notes_, changes, is_awaited, job_changes);
   if (!kept)

@@ -203,10 +203,7 @@ class Consumer final : private PullQueue::Wire {
   uint64_t first_needed() const;
 
   // [start] Restores these fields of ConsumerLog::Remembered.
-  void is_kept_at(uint64_t whole, uint64_t proven_from) {
-    notes_.whole = whole;
-    if (proven_from != 0 && proven_from < proven_from_) proven_from_ = proven_from;
-  }
+  void is_kept_at(uint64_t whole, uint64_t proven_from);
   // Makes the next save write the whole state, which replaces the dates that were stored before.
   void start_notes_anew() { noted_bytes_ = SIZE_MAX / 2; }
   void restore_jobs(std::string_view records, int64_t ahead_ns);
@@ -356,6 +353,7 @@ class Consumer final : private PullQueue::Wire {
   bool was_paused_ = false;
   bool lacks_memory_ = false;  // the shortage has been logged
   bool has_skipped_ = false;   // a backed-up client was skipped
+  bool is_refiltered_ = false;  // an update of the filters has set `proven_from_`
   int64_t due_ns_ = 0;         // the TimerQueue's sort key
   Instant next_at_;
   Instant turn_at_;     // one clock reading for a batch of deliveries

@@ -47,7 +47,7 @@ class StreamRewind {
         if (std::strtoull(last.c_str(), nullptr, 10) < restored_.last)
           last = std::to_string(restored_.last);
       }
-      PIPIT_TRY(rewind(each));
+      PIPIT_TRY(rewind(each, stored->config.retention));
     }
     return {};
   }
@@ -98,7 +98,7 @@ class StreamRewind {
     return config.opt_start_seq;
   }
 
-  Result<void> rewind(ConsumerLog::Remembered& consumer) {
+  Result<void> rewind(ConsumerLog::Remembered& consumer, Retention retention) {
     const auto start = start_of(consumer);
     if (!start) return start.error();
     const ConsumerSetup setup(consumer.config, consumer.created_ns, notes_);
@@ -109,6 +109,8 @@ class StreamRewind {
     if (first.value().empty() || first.value().front() > restored_.last) return {};
     const uint64_t position = first.value().front() - 1;
     consumer.state.roll_back(position);
+    if (retention == Retention::interest)
+      consumer.proven_from = std::min(consumer.proven_from, position + 1);
     if (!consumer.jobs.empty()) {
       consumer.jobs += kRewindRecord;
       put_varint(consumer.jobs, position);

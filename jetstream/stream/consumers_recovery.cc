@@ -107,7 +107,9 @@ void Consumers::take_recovered(Recovered& recovered) {
     // If the clock was set back since the last run, waits continue from the latest note.
     const int64_t ahead_ns = std::max<int64_t>(each.written_ns - date_ns(), 0);
     each.state.use_clock(clock(), ahead_ns);
-    const uint64_t next = each.state.delivered().stream + 1;
+    uint64_t next = each.state.delivered().stream + 1;
+    if (state && stream.config.retention == Retention::interest)
+      next = std::max(next, std::min(each.proven_from, state.value().last_seq + 1));
     auto one = std::make_shared<Consumer>(
         *this, stream.consumers->make(each.config, each.created_ns, recovered.notes),
         std::move(each.state), MessageFeed(next));

@@ -10,8 +10,9 @@ import os
 import sys
 import tempfile
 import time
-from contextlib import contextmanager
+from contextlib import ExitStack, contextmanager
 from functools import partial
+from itertools import takewhile
 
 from tests.jetstream.api.held_disk import Caller, create, request
 from tests.mqtt.device import Device
@@ -65,6 +66,39 @@ def is_gone_with_the_reply(release, has_neighbour=True, **config):
         with restarted(server) as later:
             equal(api(later, "STREAM.INFO.S")["state"]["messages"], KEPT * has_neighbour)
             equal(pending(later), KEPT * has_neighbour)
+
+
+def a_wider_filter_strands_none(restarts, ack_policy="explicit", deletes=False, has_passed=True):
+    """`wide` has one unacknowledged message when it gets the subject of c's backlog."""
+    def fetch(name):
+        client.start(request(f"CONSUMER.MSG.NEXT.S.{name}", batch=100, no_wait=True))
+        return list(takewhile(lambda message: not message.status, iter(client.next, None)))
+
+    def acknowledge(messages):
+        client.run(*((message.reply, "+ACK") for message in messages))
+
+    with ServerProcess(sys.argv[1], config=CONFIG % "@DIR@/js") as server, ExitStack() as stack:
+        client = stack.enter_context(Caller(server.ready().port()))
+        api(client, "STREAM.CREATE.S", name="S", subjects=["S.>"], retention="interest")
+        client.run(create("c", filter_subject="S.old"), create("wide", filter_subject="S.a", ack_policy=ack_policy))
+        client.run(*[("S.old", "x")] * 5, ("S.a", "x"), *[("S.old", "x")] * 5)
+        unacknowledged = fetch("wide") if has_passed else []
+        client.run(create("wide", filter_subject="S.*", ack_policy=ack_policy))
+        for number in range(restarts):
+            client = stack.enter_context(restarted(server))
+            client.run(create("wide", filter_subject=("S.>", "S.*")[number], ack_policy=ack_policy))
+        owed = 0 if has_passed else 11
+        equal(api(client, "CONSUMER.INFO.S.wide")["num_pending"], owed)
+        if deletes:
+            client.run(DELETE)
+        else:
+            acknowledge(fetch("c"))
+        await_stream(client, "S", messages=owed + len(unacknowledged))
+        client.run(("S.new", "x"))
+        later = fetch("wide")
+        equal(len(later), owed + 1)
+        acknowledge(unacknowledged + later)
+        await_stream(client, "S", messages=0)
 
 
 def the_next_request_gets_none(release, name, storage="file"):
@@ -146,6 +180,8 @@ tap([(f"{name} survives a kill", partial(is_gone_with_the_reply, each)) for name
      ("a filtered consumer", partial(is_gone_with_the_reply, DELETE, filter_subject="S.old")),
      ("the same name, in memory", partial(the_next_request_gets_none, DELETE, "c", "memory")),
      ("the old filter again", partial(the_next_request_gets_none, RELEASES["a new filter"], "c"))] +
+    [(f"a wider filter, {restarts} restarts, {options}", partial(a_wider_filter_strands_none, restarts, **options))
+     for restarts in (0, 2) for options in ({}, {"ack_policy": "all"}, {"deletes": True}, {"has_passed": False})] +
     [(case.__name__.replace("_", " "), case) for case in (
         an_expired_consumer_leaves_none, a_start_finishes_an_interrupted_deletion,
         a_mirror_keeps_what_it_has_not_copied, the_previous_release_opens_the_store,
