@@ -134,7 +134,8 @@ void Api::arrive(RequestState& state) {
   else
     state.follows = kAnyChange;
 
-  const bool reads_stream = handler == &Api::stream_info || handler == &Api::message_get;
+  const bool reads_stream = handler == &Api::stream_info || handler == &Api::stream_update ||
+                            handler == &Api::message_get;
   if (!reads_stream && !starts_consumer && handler != &Api::consumer_info &&
       handler != &Api::consumer_list && handler != &Api::stream_snapshot)
     return;

@@ -25,6 +25,13 @@ uint64_t& reserved_in(Usage& usage, const StreamConfig& config) {
   return config.storage == StorageKind::memory ? usage.reserved_memory : usage.reserved_storage;
 }
 
+// An earlier release may have derived other settings from the same configuration.
+bool is_in_effect(const StreamSetup& stream, const store::StreamSettings& settings) {
+  const auto stored = stream.store->settings(stream.id);
+  const auto state = stream.store->state_now(stream.id);
+  return stored && stored.value() == settings && state && !state.value().is_untrimmed;
+}
+
 }  // namespace
 
 store::StreamSettings Catalogue::settings_of(const StreamConfig& config,
@@ -298,6 +305,12 @@ std::optional<ApiError> Catalogue::update(const StreamSetup& old, StreamConfig c
   derive(*setup);
   const store::StreamSettings settings =
       settings_of(setup->config, proto::timestamp_utc(setup->created_ns), setup->restored_ns);
+  if (!half_updated_.contains(old.name()) && is_in_effect(old, settings)) {
+    out = find(old.name());
+    if (on_change) on_change(old.name(), "modify");  // as nats-server does
+    return {};
+  }
+  half_updated_.insert(old.name());
   // A crash or an earlier release may have left the note of a source that is now added again.
   if (!setup->config.sources.empty()) SourceNotes(old).keep_only(old.config.sources);
   commits_.begin();
@@ -317,6 +330,7 @@ std::optional<ApiError> Catalogue::update(const StreamSetup& old, StreamConfig c
   keep(setup);
   if (!old.config.sources.empty() || (old.config.mirror && !setup->config.mirror))
     SourceNotes(*setup).keep_only(setup->config.sources);
+  half_updated_.erase(setup->name());
   out = setup;
   if (on_change) on_change(setup->name(), "modify");
   return {};
@@ -365,6 +379,7 @@ std::optional<ApiError> Catalogue::remove(const StreamSetup& stream) {
   }
   followers_->rouse_all();  // those that followed it
   set_aside_.erase(name);
+  half_updated_.erase(name);
   if (on_change) on_change(name, "delete");
   if (!safe) return stream_error(JsErr::stream_delete, safe.error());
   return {};

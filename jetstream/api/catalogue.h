@@ -83,6 +83,7 @@ class Catalogue {
 
   // [worker] `config` is checked and complete. Nothing: done, and `out` is the stream as it is now.
   std::optional<ApiError> create(StreamConfig config, int64_t now_ns, SetupRef& out);
+  // An update that changes nothing neither writes nor waits.
   std::optional<ApiError> update(const StreamSetup& old, StreamConfig config, SetupRef& out);
   // If the store refuses the deletion, the stream goes on as it was.
   std::optional<ApiError> remove(const StreamSetup& stream);
@@ -141,6 +142,8 @@ class Catalogue {
   std::map<std::string, SetAside, std::less<>> set_aside_;
   // Their creation has failed, and their deletion may have failed too.
   std::set<store::StreamId> unmade_;
+  // Their latest update has failed, so the disk may have either definition.
+  std::set<std::string> half_updated_;
   const std::shared_ptr<std::atomic<size_t>> consumers_ = std::make_shared<std::atomic<size_t>>(0);
   mutable std::mutex mutex_;                                  // of what follows
   std::map<std::string, std::string, std::less<>> unopened_;  // by name: why

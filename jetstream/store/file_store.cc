@@ -235,6 +235,7 @@ Result<StreamState> FileStore::state_of(StreamId id, Patience patience) {
   state.last_seq = stream.last_seq;
   state.last_ts_ns = stream.last_ts_ns;
   state.ticket = stream.last_ticket;
+  state.is_untrimmed = stream.untrimmed;
   const IndexEntry first = first_entry(state_, stream, patience);
   state.first_seq = first.seq;
   state.first_ts_ns = first.ts_ns;

@@ -62,6 +62,7 @@ struct StreamSettings {
   bool copy = false;  // sequences are those of another stream, which still has what damage took
                       // behind the last message: none is left out then, it comes again
   std::string config;
+  friend bool operator==(const StreamSettings&, const StreamSettings&) = default;
 };
 
 // A stream as its writers see it, including uncommitted appends and removals. Readers use CommittedState.
@@ -73,6 +74,7 @@ struct StreamState {
   int64_t first_ts_ns = 0;  // 0 if there is no message
   int64_t last_ts_ns = 0;
   Ticket ticket = 0;  // of the latest change; once it is committed, reads see exactly this state
+  bool is_untrimmed = false;  // the store has yet to apply lowered limits to the old messages
 };
 
 // A stream as its readers see it. It is a separate type, because a reader that combines an uncommitted first sequence with the

@@ -130,6 +130,48 @@ def recover(it):
     wait_until(lambda: b"error" not in it.client.request("OTHER.a").data)
 
 
+def update_stream(**config):
+    return request("STREAM.UPDATE.S", name="S", subjects=["S.>"], **config)
+
+
+def an_unchanged_stream_update_waits_only_for_its_stream():
+    for config in {}, {"metadata": {"app": "a"}, "max_msgs_per_subject": 5, "sources": [{"name": "IDLE"}]}:
+        with rig() as it:
+            it.stream("IDLE")
+            it.stream("S", **config)
+            listener = it.connect()
+            listener.subscribe("$JS.EVENT.ADVISORY.STREAM.UPDATED.S")
+            listener.flush()
+            with it.held():
+                it.client.run(update_stream(**config))
+            equal(replies([listener])[0]["action"], "modify")
+            it.client.run(update_stream(max_msgs=5, **config))
+            with it.held("S"):
+                waiting = start_unanswered(it, update_stream(max_msgs=5, **config))
+            equal(replies(waiting)[0]["state"]["messages"], 1)
+
+
+def a_stream_update_after_a_failed_one_takes_effect():
+    """The second update either repeats the failed one, or confirms the old configuration."""
+    for max_msgs, left in (1, 1), (-1, 3):
+        with rig() as it:
+            it.stream("S")
+            it.client.run(*[("S.a", "x")] * 3)
+            it.disk.set_failing(True)
+            check("error" in it.client.replies(it.client.start(update_stream(max_msgs=1)))[0])
+            recover(it)
+            with it.disk.holding():
+                inboxes = it.client.start(update_stream(max_msgs=max_msgs))
+                it.disk.wait_held()
+            it.client.succeed(inboxes)
+            it.server.process.kill()
+            it.server.end()
+            it.server.launch()
+            it.server.ready()
+            info = api(it.connect(), "STREAM.INFO.S")
+            equal((info["config"]["max_msgs"], info["state"]["messages"]), (max_msgs, left))
+
+
 def a_failed_update_has_no_effect():
     with rig() as it:
         it.stream("S", retention="interest")
@@ -309,6 +351,7 @@ tap([(case.__name__.replace("_", " "), case) for case in (
     parked_requests_count_in_the_queue_limit, a_stop_confirms_no_parked_request_and_finishes_its_write,
     an_account_answers_parked_requests_before_it_loses_jetstream, a_failed_update_has_no_effect,
     a_failed_update_leaves_no_overlap_in_a_work_queue, heartbeats_continue_during_an_update,
+    an_unchanged_stream_update_waits_only_for_its_stream, a_stream_update_after_a_failed_one_takes_effect,
     acks_during_a_filter_update_release_their_messages)] +
     [(f"the sweep of {name} outlasts a failing disk", partial(a_sweep_outlasts_a_failing_disk, release))
      for name, release in (("a deletion", request("CONSUMER.DELETE.S.c")),

@@ -20,6 +20,7 @@ from tests.support.server_process import ServerProcess, check, equal, tap, wait_
 COUNT, CONNECTIONS, DELAY_MS = 60, 3, 50
 # Besides the held fsync and the shared ones, the store syncs its copies of definitions and its spare files.
 MAX_SYNCS = COUNT // 4
+FEATURES = {"allow_direct": True, "allow_rollup_hdrs": True, "allow_atomic": True, "allow_msg_schedules": True}
 
 
 def headers(**fields):
@@ -43,6 +44,7 @@ READS = {
     "get": lambda n: request("STREAM.MSG.GET.S", last_by_subj="S.*"),
     "direct get": lambda n: request("DIRECT.GET.S", last_by_subj="S.*"),
     "start of a watch": watch,
+    "unchanged stream": lambda n: request("STREAM.UPDATE.S", name="S", subjects=["S.>"], **FEATURES),
     "unchanged consumer": lambda n: create(f"c{n}"),
 }
 WRITES = {
@@ -64,7 +66,7 @@ WRITES = {
 
 
 def prepare(it, **config):
-    it.stream("S", allow_direct=True, allow_rollup_hdrs=True, allow_atomic=True, allow_msg_schedules=True, **config)
+    it.stream("S", **FEATURES, **config)
     it.client.run(*(create(f"c{n}") for n in range(COUNT)))
     it.client.run(*((f"S.{n}", "x") for n in range(COUNT)))
 
