@@ -208,11 +208,18 @@ MessageFeed::Count MessageFeed::count_backlog(const StreamSetup& stream,
     set_backlog(counted.value().messages, counted.value().through);
   }
   if (counted_ >= state.last_seq) return Count::exact;
-  if (!has_few_arrivals(state.last_seq)) return Count::incomplete;
+  if (!has_few_arrivals(state.last_seq)) return Count::outdated;
   bool has_gaps = false;
   for (counted_ = std::max(counted_, next_ - 1); counted_ < state.last_seq; ++counted_) {
     const auto message = recent.read(stream, counted_ + 1, state.last_seq - counted_);
-    if (message.has_failed()) return Count::incomplete;
+    if (message.has_failed()) {
+      // The index has the subjects of messages that are too large or too cold to read here.
+      const auto rest = stream.store->count_again(stream.id, filter.for_store(), counted_ + 1, {},
+                                                  store::Patience::now);
+      if (!rest) return Count::outdated;
+      set_backlog(backlog_ + rest.value().messages, rest.value().through);
+      return Count::exact;
+    }
     if (message.is_gone())
       has_gaps = true;
     else if (filter.takes(message.value()->subject))
