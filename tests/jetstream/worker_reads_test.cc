@@ -124,9 +124,9 @@ TEST_CASE_FIXTURE(FilledStream, "a run leaves out only a message that is gone") 
   CHECK(search(from_to(1, 6)) == Seqs{1, 2, 4, 5, 6});
   CHECK(found.missed);
   vfs.forget_reads();
-  RecentMessages recent;
-  for (const uint64_t seq : from_to(1, 6))
-    CHECK(recent.is_gone(stream, seq, 7 - seq) == (seq == 3));
+  const store::RemovedMessages checked = files->find_removed(stream.id, from_to(1, 6)).value();
+  CHECK(checked.removed == Seqs{3});
+  CHECK(checked.unknown.empty());
   CHECK(vfs.reads + vfs.quick_reads == 0);
 }
 
