@@ -26,7 +26,6 @@ HALVED_QUEUE = Documented("GUARANTEES_APPENDIX.md#lost-mqtt-messages", "a full s
 FULL_STORE_ORDER = Documented("GUARANTEES_APPENDIX.md#reordered-mqtt-messages", "a full store reorders messages")
 REPEATED = Documented("GUARANTEES_APPENDIX.md#duplicated-mqtt-messages", "a restart after a failed write repeats QoS 2")
 IN_MEMORY = KnownDefect("MQTT state stays in memory if a write fails while its streams are created")
-UNANSWERED = KnownDefect("an MQTT 3 publish whose write has failed stays unanswered until the device reconnects")
 
 
 def frame(kind: int, packet_id: int, rest: bytes = b"") -> bytes:
@@ -123,12 +122,7 @@ class MqttClient:
         return list(self._in_flight.values())
 
     def await_answers(self) -> bool:
-        rule, disk = "every MQTT publish is answered", self._port.node.disk
-        may_hang = self._port.version < 5 and disk and disk.fault == "sync_errors"
-        if may_hang and not self._workload.await_none(self.in_flight, rule, UNANSWERED):
-            self.sleep()
-            self.wake()
-        return self._workload.await_none(self.in_flight, rule)
+        return self._workload.await_none(self.in_flight, "every MQTT publish is answered")
 
     def try_subscribe(self, topic: str, qos: int) -> bool:
         """Whether a SUBACK has granted the subscription."""

@@ -7,7 +7,6 @@ from tests.swarm.mqtt_client import FULL_STORE_ORDER, MqttClient, MqttPort
 from tests.swarm.order import overtakers
 from tests.swarm.workload import Workload
 
-OVERTAKEN = Documented("GUARANTEES.md#limits-of-every-guarantee", "later messages overtake a redelivered one")
 
 
 class MqttSessions(Workload):
@@ -68,7 +67,5 @@ class MqttSessions(Workload):
 
     def check_order(self, sender: MqttClient) -> None:
         full_store = FULL_STORE_ORDER if self.node.had_disk_fault else None
-        resent = {publish.label for publish in sender.published if publish.qos == 2 and publish.attempts > 1}
         for early, late in overtakers([publish.label for publish in sender.published], self.reader.copies()):
-            self.expect(False, "a client's messages arrive in order", early, late,
-                        unless=full_store or (OVERTAKEN if late in resent else None))
+            self.expect(False, "a client's messages arrive in order", early, late, unless=full_store)
