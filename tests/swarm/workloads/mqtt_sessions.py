@@ -2,11 +2,9 @@
 
 from collections import Counter
 
-from tests.swarm.exemptions import Documented
 from tests.swarm.mqtt_client import FULL_STORE_ORDER, MqttClient, MqttPort
 from tests.swarm.order import overtakers
 from tests.swarm.workload import Workload
-
 
 
 class MqttSessions(Workload):
