@@ -351,13 +351,13 @@ class Consumer final : private PullQueue::Wire {
   bool heard_ = false;       // a push consumer has a subscriber
   bool has_permit_ = false;  // saves a search of the metadata for each message
   bool was_paused_ = false;
-  bool lacks_memory_ = false;  // the shortage has been logged
-  bool has_skipped_ = false;   // a backed-up client was skipped
+  bool lacks_memory_ = false;   // the shortage has been logged
+  bool has_skipped_ = false;    // a backed-up client was skipped
   bool is_refiltered_ = false;  // an update of the filters has set `proven_from_`
-  int64_t due_ns_ = 0;         // the TimerQueue's sort key
+  int64_t due_ns_ = 0;          // the TimerQueue's sort key
   Instant next_at_;
-  Instant turn_at_;     // one clock reading for a batch of deliveries
-  Instant expire_at_;   // when to call state_.expire()
+  Instant turn_at_;    // one clock reading for a batch of deliveries
+  Instant expire_at_;  // when to call state_.expire()
   Instant delivered_at_, acked_at_;
   uint64_t looked_through_ = 0;  // nothing is left to deliver up to this sequence
   // From this sequence on, the consumer has skipped no match of its current filters (interest.h).

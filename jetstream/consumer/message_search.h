@@ -31,8 +31,8 @@ Result<ConsumerStart> start_again(const StreamSetup& stream, const ConsumerConfi
 struct MessageSearch {
   std::shared_ptr<const ConsumerFilter> filter;  // null: reads only the messages in `listed`
   uint64_t from = 0;
-  size_t most = 0;                // the maximum number of messages
-  std::vector<uint64_t> listed;   // if not empty, reads these instead of using the filter
+  size_t most = 0;               // the maximum number of messages
+  std::vector<uint64_t> listed;  // if not empty, reads these instead of using the filter
   // Afterwards, counts the matches from FoundMessages::next on. Not with `listed`.
   bool counts = false;
   std::optional<store::Counted> backlog;  // an earlier count from `from` on
@@ -40,8 +40,8 @@ struct MessageSearch {
 };
 struct FoundMessages {
   std::vector<MessageRef> messages;
-  size_t bytes = 0;     // the memory that the messages occupy
-  uint64_t next = 0;    // the next sequence; with `listed`, how many were examined
+  size_t bytes = 0;                   // the memory that the messages occupy
+  uint64_t next = 0;                  // the next sequence; with `listed`, how many were examined
   store::Counted backlog;             // only `messages` and `through` are set
   std::optional<LastMessages> lasts;  // those of the search that still exist
   bool failed = false;                // to be tried again later
