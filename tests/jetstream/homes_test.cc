@@ -83,6 +83,8 @@ TEST_CASE_FIXTURE(Account, "homes: after a stop, no consumer or subscriber is re
   source.name = "S";
   const InheritedConsumer inherited(server.settings, *stream, source);
   inherited.mark();
+  server.settle();
+  REQUIRE(inherited.is_marked());
   ConsumerConfig rules;
   rules.name = inherited.name();
   rules.sourcing = true;
@@ -102,6 +104,7 @@ TEST_CASE_FIXTURE(Account, "homes: after a stop, no consumer or subscriber is re
 
   CHECK(is_closed(inherited.find(homes, stream, Origin(source))));
   inherited.remove(homes, stream);
+  server.settle();
   CHECK(inherited.is_marked());
 
   Transfers transfers(homes, {}, *server.settings.memory);

@@ -294,7 +294,7 @@ TEST_CASE("a server on the host's loop can be destroyed in each turn of its stop
       client.flush();
       host.server->stop([&] { has_stopped = true; });
       for (int turn = 0; turn < turns && !has_stopped; ++turn) {
-        if (turn == 10) HeldDisk::release();
+        if (turn == 7) HeldDisk::release();
         host.run_a_little(Deadline(std::chrono::milliseconds(10)));
       }
       has_stopped_in_time = has_stopped;
