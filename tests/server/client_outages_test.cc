@@ -47,7 +47,8 @@ class Reader {
     options.on_end = on_end();
     return good(bucket.watch(options, [this](const KeyValueEntry& entry) { add(entry.revision); }));
   }
-  Subscription consume(JetStream js, const std::string& stream, const std::string& consumer) {
+  Subscription consume(const JetStream& js, const std::string& stream,
+                       const std::string& consumer) {
     const auto work = [this, js](const MessageView& message) mutable {
       add(JetStream::delivery(message).value().stream_seq);
       (void)js.ack(message);

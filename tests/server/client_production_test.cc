@@ -345,7 +345,7 @@ struct Distant {
     options.port = number;
     return options;
   }
-  void put_keys(KeyValue bucket, size_t count, const std::string& value) {
+  void put_keys(const KeyValue& bucket, size_t count, const std::string& value) {
     Tally stored;
     for (size_t key = 0; key < count; ++key)
       good(bucket.put(std::to_string(key), value, [&](const Result<uint64_t>&) { stored.add(); }));

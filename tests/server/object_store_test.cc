@@ -196,7 +196,7 @@ TEST_CASE("objects: calls with a callback start at home, and report progress the
   Errc waiting = Errc::ok;
   good(ObjectStore::open(shelf.js, "shelf", [&](const Result<ObjectStore>& opened) {
     home = std::this_thread::get_id();
-    ObjectStore store = opened.value();
+    const ObjectStore& store = opened.value();
     waiting = store.get("a").error().code;
     or_fail(store.put_file("a", original, {.on_progress = progress}, [&, store](auto) mutable {
       or_fail(store.get_file("a", shelf.file, {progress},
