@@ -18,9 +18,10 @@ bool is_key_text(std::string_view value) {
 }
 
 std::string shown_path(const std::string& path) {
-  // A path with an unexpanded ${VARIABLE} has a brace, too, but no value after it.
-  if (is_key_text(path) || path.find('\n') != std::string::npos ||
-      path.find_first_of(":= ", path.find('{')) != std::string::npos)
+  // The braces in a path, as in ${HOME} or {GUID}, contain no value.
+  const size_t after_name = path.find_first_of(":= }", path.find('{'));
+  const bool has_block = after_name != std::string::npos && path[after_name] != '}';
+  if (is_key_text(path) || path.find('\n') != std::string::npos || has_block)
     return "(text, not a file name)";
   // Secret stores often return a key as one line of base64.
   constexpr size_t kShortestKey = 64;
