@@ -10,6 +10,7 @@
 #include <memory>
 #include <string>
 #include <string_view>
+#include <thread>
 #include <utility>
 #include <vector>
 
@@ -23,6 +24,9 @@
 struct pipit_server {
   std::unique_ptr<pipit::Server> server;
   int loop_pid = 0;  // the process whose libuv loop runs it; 0: it has no such loop
+  std::thread::id owner = std::this_thread::get_id();
+  // Only `owner` uses it: its running calls of pipit_server_stop_then(), whose callback may close the server.
+  size_t stop_calls = 0;
 };
 struct pipit_client {
   std::shared_ptr<pipit::Client> client;

@@ -285,17 +285,21 @@ int pipit_server_stop_then(pipit_server* handle, pipit_on_done done, void* ctx,
   const Pinned server(handle);
   const Context context(ctx, release);
   if (server == nullptr) return invalid(err, __func__, server.fault());
+  const bool is_owner = server->owner == std::this_thread::get_id();
+  if (is_owner) ++server->stop_calls;
   server->server->stop(done_callback(done, context));
+  if (is_owner) --server->stop_calls;
   return 0;
 }
 
 void pipit_server_close(pipit_server* handle) {
   const Pinned server(handle);
-  if (!server.close() || !server.is_shared()) return;
+  if (!server.close() || server.other_pins() == 0) return;
   // The last call that uses the server destroys it, but it has to stop now.
   if (server->loop_pid != net::process_id()) return server->server->stop();
   // Only the loop's thread may destroy this one.
-  while (server.is_shared()) std::this_thread::sleep_for(std::chrono::milliseconds(1));
+  while (server.other_pins() > server->stop_calls)
+    std::this_thread::sleep_for(std::chrono::milliseconds(1));
 }
 
 uint16_t pipit_server_client_port(const pipit_server* handle) {

@@ -117,9 +117,9 @@ int pipit_service_add_endpoint(const pipit_service_group* handle,
     };
   return answer(err, __func__,
                 group->group.add_endpoint(wanted, [on_request, context](ServiceRequest request) {
-                  auto* const handle = new pipit_service_request{std::move(request), {}};
-                  handle->msg = msg_of(*handle->request);
-                  on_request(context.get(), handle);
+                  auto* const owned = new pipit_service_request{std::move(request), {}};
+                  owned->msg = msg_of(*owned->request);
+                  on_request(context.get(), owned);
                 }));
 }
 

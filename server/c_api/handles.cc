@@ -117,6 +117,8 @@ bool Pin::close() const {
   return object_ != nullptr && (slot_of(handle_).state.fetch_and(~kIsOpen) & kIsOpen) != 0;
 }
 
-bool Pin::is_shared() const { return object_ != nullptr && slot_of(handle_).state >= 2 * kOnePin; }
+uint64_t Pin::other_pins() const {
+  return object_ == nullptr ? 0 : slot_of(handle_).state / kOnePin - 1;
+}
 
 }  // namespace pipit::c

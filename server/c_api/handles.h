@@ -39,8 +39,8 @@ class Pin {
   }
   // Makes later pins of the handle null. False: it was null or already closed.
   bool close() const;
-  // Whether the object has other pins.
-  bool is_shared() const;
+  // The number of other pins of the object.
+  uint64_t other_pins() const;
 
  protected:
   void* object() const { return object_; }

@@ -4,6 +4,7 @@
 #include <string>
 #include <string_view>
 
+#include "pipit/pipit.h"
 #include "pipit_config.h"
 #include "tests/embed/host.h"
 #include "tests/embed/traffic.h"
@@ -49,6 +50,22 @@ TEST_CASE("dont_listen closes only the client port, and monitoring needs no port
   CHECK(ask_server(host, "VARZ").find("in_msgs") != std::string::npos);
 }
 
+TEST_CASE("a stopped C server on a libuv loop closes inside pipit_server_stop_then()") {
+  uv_loop_t loop{};
+  REQUIRE(uv_loop_init(&loop) == 0);
+  const pipit_hooks hooks{.dont_listen = 1, .loop = &loop};
+  pipit_server* server = nullptr;
+  REQUIRE(pipit_server_open(PIPIT_ABI, {}, &hooks, &server, nullptr) == 0);
+  CHECK(pipit_server_start(server, nullptr) == 0);
+  CHECK(pipit_server_stop(server, nullptr) == 0);
+  uv_run(&loop, UV_RUN_DEFAULT);
+  const auto on_stopped = [](void* own) { pipit_server_close(static_cast<pipit_server*>(own)); };
+  CHECK(pipit_server_stop_then(server, on_stopped, server, nullptr, nullptr) == 0);
+  CHECK(pipit_server_start(server, nullptr) == PIPIT_CLOSED);
+  uv_run(&loop, UV_RUN_DEFAULT);
+  CHECK(uv_loop_close(&loop) == 0);
+}
+
 TEST_CASE("no error repeats a secret that was passed in place of a file name") {
   const std::string seed = "SUASECRET" + std::string(49, 'A');
   const std::string block =
@@ -92,7 +109,7 @@ TEST_CASE("no error repeats a secret that was passed in place of a file name") {
     CHECK(log.count("SECRET") == 0);
 #endif
   }
-  for (const char* path : {"missing.conf", "${HOME}/missing.conf", "Some Folder/missing.conf"})
+  for (const char* path : {"missing.conf", "${HOME}/a b/missing.conf", "Some Folder/missing.conf"})
     CHECK(load_options(path).error().text.find(path) != std::string::npos);
 }
 

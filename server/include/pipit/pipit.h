@@ -6,8 +6,8 @@
  * ABI.       A program linked to libpipit-c.so.1 runs with every later release. Structs, enum values and
  *            PIPIT_ABI never change. Enums may gain values, so tolerate unknown ones. Do not pass
  *            handles between libpipit-c and libpipit.
- * Threads.   [any]: any thread. [owner]: the thread that opened the server. [client]: any thread,
- *            until the client is closed; the call may wait while the queue of the client is full,
+ * Threads.   [any]: any thread. [owner]: the thread that opened the server. [client]: any thread;
+ *            the call may wait while the queue of the client is full,
  *            see "Queue" in client.h. [callback]: only in the callback that got the argument.
  * Errors.    A call that can fail returns 0 or one of enum pipit_code. If `err` is not null, it
  *            fills *err; err->text begins with the name of the call. A null handle or pointer is
