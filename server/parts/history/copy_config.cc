@@ -69,7 +69,7 @@ js::StreamConfig copy_config(const js::StreamConfig& origin, int64_t created_ns,
 }
 
 bool has_removing_limit(const js::StreamConfig& config) {
-  return config.max_age_ns > 0 ||
+  return config.max_age_ns > 0 || config.allow_rollup ||
          (config.max_msgs_per_subject > 0 && !config.discard_new_per_subject) ||
          (config.discard == js::Discard::oldest && (config.max_msgs > 0 || config.max_bytes > 0));
 }

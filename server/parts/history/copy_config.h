@@ -13,7 +13,7 @@ namespace pipit::fronts {
 js::StreamConfig copy_config(const js::StreamConfig& origin, int64_t created_ns,
                              std::string_view hub_api, bool is_complete);
 
-// Whether limits can remove messages from this origin or copy. If false for a copy, it is false for its origin.
+// Whether limits or rollups can remove messages from this origin or copy. If false for a copy, it is false for its origin.
 bool has_removing_limit(const js::StreamConfig& config);
 
 // The origin's creation time in Unix nanoseconds, or 0 if the stream is not a copy. The other

@@ -195,12 +195,12 @@ uint64_t StreamCopy::newest_seq(const OriginInfo::Counts& counts) const {
 }
 
 // The origin's first sequence shows what the limits of the whole stream have removed. The copy applies max_msgs_per_subject
-// itself, but has the messages that displace older ones only when it has caught up.
+// and rollups itself, but has the messages that displace older ones only when it has caught up.
 uint64_t StreamCopy::known_through(const OriginInfo& origin, uint64_t copied_seq) const {
   if (!has_removing_limit(origin.config)) return UINT64_MAX;
   if (!origin.has_leader) return std::min(copied_seq, origin_.known_through);
-  if (origin.config.max_msgs_per_subject <= 0 || copied_seq >= newest_seq(origin.counts))
-    return copied_seq;
+  const bool is_by_subject = origin.config.max_msgs_per_subject > 0 || origin.config.allow_rollup;
+  if (!is_by_subject || copied_seq >= newest_seq(origin.counts)) return copied_seq;
   return std::min(copied_seq, std::max(origin_.known_through, mirror_report().caught_up_seq));
 }
 
