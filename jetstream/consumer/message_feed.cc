@@ -124,10 +124,12 @@ void MessageFeed::check(const StreamSetup& stream, const ConsumerFilter& filter,
   // The replacement of a dropped message may be newer than `state`.
   if (held() < before) state = recent.committed(stream);
   if (!state) return;
-  if (has_current_lasts)
+  if (has_current_lasts) {
     count_ = std::max(count_, count_backlog(stream, filter, recent, state.value()));
-  else
+  } else {
+    is_counted_ = false;  // redeliveries wait for the search, too
     drop_removed_ahead(stream, recent);
+  }
 }
 
 // Acknowledged messages precede `from`, so their removal causes no recount.

@@ -117,7 +117,11 @@ void Consumers::take_recovered(Recovered& recovered) {
     one->restore_jobs(each.jobs, ahead_ns);
     if (one->setup().filter().takes_all()) needed_from = std::min(needed_from, next);
     wake(*one);
+    Consumer& inserted = *one;
     insert(std::move(one));
+    // The stream has lost its end, so the stored position would make the next start skip new messages.
+    if (stream.config.retention == Retention::interest && each.proven_from > next)
+      (void)save(inserted, Consumer::Save::awaited);
     farthest = std::max(farthest, next - 1);
   }
   for (ConsumerLog::Release& each : recovered.releases) {
