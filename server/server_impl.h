@@ -136,9 +136,9 @@ class Server::Impl final : private BrokerOwner {
   std::atomic<size_t> next_{0};  // rotates among equally loaded reactors
   std::atomic<size_t> reactors_left_{0};
   int64_t drain_deadline_ns_ = 0;  // set before the first DrainStep
-  bool storage_stops_ = false;  // reactor 0's
-  std::mutex reload_mutex_;     // serializes reloads
-  std::mutex mutex_;            // guards the members below
+  bool storage_stops_ = false;     // reactor 0's
+  std::mutex reload_mutex_;        // serializes reloads
+  std::mutex mutex_;               // guards the members below
   State state_ = State::bound;
   bool all_run_ = false;  // every reactor is running, or will run
   std::vector<std::function<void()>> stop_done_;

@@ -125,21 +125,20 @@ std::optional<ApiError> ConsumerApi::apply(
   const StreamSetup& stream = *change.stream;
   Result<store::Ticket> ticket =
       Error{Errc::invalid_argument, 0, "consumer", "its stream was deleted"};
-  const auto ran =
-      homes_.run(homes_.of(stream.name()), [&](Shard& shard) {
-        Stream* const there = shard.find_same(stream);
-        if (there == nullptr) return;
-        BacklogSweep* const sweep = there->setup().config.retention == Retention::interest
-                                        ? &there->consumers().sweep()
-                                        : nullptr;
-        const uint64_t releases = sweep != nullptr ? sweep->releases() : 0;
-        ticket = action(there->consumers());
-        if (sweep != nullptr && sweep->releases() != releases) {
-          change.swept = std::make_shared<std::atomic<Awaited::Event>>(Awaited::Event::succeeded);
-          signal_when_done(*sweep, change.swept, commits_);
-        }
-        if (ticket && ticket.value() == 0) announce_change(shard, change);
-      });
+  const auto ran = homes_.run(homes_.of(stream.name()), [&](Shard& shard) {
+    Stream* const there = shard.find_same(stream);
+    if (there == nullptr) return;
+    BacklogSweep* const sweep = there->setup().config.retention == Retention::interest
+                                    ? &there->consumers().sweep()
+                                    : nullptr;
+    const uint64_t releases = sweep != nullptr ? sweep->releases() : 0;
+    ticket = action(there->consumers());
+    if (sweep != nullptr && sweep->releases() != releases) {
+      change.swept = std::make_shared<std::atomic<Awaited::Event>>(Awaited::Event::succeeded);
+      signal_when_done(*sweep, change.swept, commits_);
+    }
+    if (ticket && ticket.value() == 0) announce_change(shard, change);
+  });
   if (!ran) return api_error(JsErr::consumer_store_failed, ran.error().text);
   if (!ticket) {
     const Error& error = ticket.error();

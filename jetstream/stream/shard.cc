@@ -210,7 +210,7 @@ void Shard::begin_last_replies() {
     if (!is_servers_own(stream->setup().config)) stream->consumers().end_pulls();
     if (stream->pending() == 0) continue;
     ++replying_streams_;
-    when_settled(stream->setup().ack_when, kOldest, [this](auto...) { --replying_streams_; });
+    when_settled(stream->setup().ack_when, kOldest, [this](CommitOutcome) { --replying_streams_; });
   }
 }
 
