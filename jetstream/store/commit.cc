@@ -242,7 +242,10 @@ bool FileStore::take_turn() {
   if (roomy && done.on_reserve) reserve_.restore();
   if (index_now) write_an_index();
   if (!done.given_up.empty()) give_up(done.given_up);
-  if (done.drops_spare) reserve_.drop_spare();
+  if (done.drops_spare) {
+    reserve_.drop_spare();
+    for (const auto& segment : retired_) segment->may_be_reused = false;
+  }
   if (done.begins) finish_release();
   if (!done.definitions.empty()) definitions_.add(done.definitions);
   if (!log_.has_unsynced()) definitions_.release();
@@ -461,9 +464,9 @@ void FileStore::give_up(const std::vector<std::shared_ptr<Segment>>& segments) {
     may_have_damaged_files_ = may_have_damaged_files_ || segment->damaged;
     if (segment->damaged)
       (void)vfs_.rename(name, name + SegmentFiles::kDamagedSuffix);
-    else if (segment->may_be_reused)
+    else if (segment->may_be_reused || !vfs_.remove(name))  // the next compaction step wipes it
       unneeded.push_back(std::move(name));
-    else if (vfs_.remove(name))
+    else
       (void)vfs_.sync_names();
   }
   reserve_.recycle(std::move(unneeded));

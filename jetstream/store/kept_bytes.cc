@@ -116,7 +116,7 @@ bool measure_kept_bytes(FairMutex& store_lock, const State& state, SegmentFiles&
     const auto next = std::ranges::find_if(state.segments, [&](const auto& each) {
       return needs_measuring(*each, is_tight, monotonic_ns);
     });
-    if (next == state.segments.end()) break;
+    if (next == state.segments.end()) return false;
     const PinnedSegment segment(*next, store_lock);
     lock.unlock();
     const auto measured = measure_segment(store_lock, state, files, segment);
@@ -127,7 +127,7 @@ bool measure_kept_bytes(FairMutex& store_lock, const State& state, SegmentFiles&
     else
       segment->measure_at_ns = monotonic_ns + kRestAfterFailureNs;
   }
-  return bytes > 0;
+  return true;
 }
 
 }  // namespace pipit::js::store

@@ -15,7 +15,7 @@ namespace pipit::js::store {
 // [with the store's lock] True if the segment's estimate may be too wrong. A tight disk (DiskReserve::is_tight) needs a closer one.
 bool needs_measuring(const Segment& segment, bool is_tight, int64_t monotonic_ns);
 
-// [the thread of tidy(), without the lock] Measures some of these segments. Returns false if there is none.
+// [the thread of tidy(), without the lock] Measures some of these segments. Returns false if none is left.
 bool measure_kept_bytes(FairMutex& store_lock, const State& state, SegmentFiles& files,
                         bool is_tight, int64_t monotonic_ns);
 

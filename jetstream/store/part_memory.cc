@@ -49,6 +49,11 @@ struct MergeBounds {
   uint64_t bytes = 0, records = 0;
 };
 
+// From this share of the memory on, publishers may depend on a merge.
+bool has_large_share(uint64_t part_bytes, uint64_t memory_limit) {
+  return memory_limit != 0 && part_bytes > memory_limit / 4;
+}
+
 void count_parts(const State& state, std::vector<MergeSource>& sources) {
   std::map<const Segment*, size_t> places;
   for (size_t i = 0; i < sources.size(); ++i) places[sources[i].segment.get()] = i;
@@ -102,13 +107,16 @@ std::vector<std::shared_ptr<Segment>> FileStore::choose_merge() {
     most.records = std::min(most.records, limit / 8 / kScratchBytesOfRecord);
   }
   const int64_t now = dead_at();
+  const DeferredCopies deferred(state_);
+  const bool is_urgent = has_large_share(part_charge_.bytes(), options_.memory->limit);
   std::vector<MergeSource> sources;
   for (const auto& segment : state_.segments) {
     if (segment == written_to_) break;
     // A pending deletion may still be rolled back.
     if (segment->is_dead(now) && pending_.empty()) continue;
-    const bool is_usable =
-        !segment->is_dead(now) && std::ranges::find(unindexed_, segment) == unindexed_.end();
+    const bool is_usable = !segment->is_dead(now) &&
+                           std::ranges::find(unindexed_, segment) == unindexed_.end() &&
+                           (is_urgent || !deferred.contains(*segment));
     sources.push_back({is_usable ? segment : nullptr});
   }
   count_parts(state_, sources);
@@ -125,7 +133,7 @@ void FileStore::report_parts() {
     for (const auto& part : stream->parts) bytes += kBytesOfPart + part->gone.bytes();
   part_charge_.set(to_size(bytes));
   const uint64_t limit = options_.memory->limit;
-  const bool is_full = limit != 0 && bytes > limit / 4 &&
+  const bool is_full = has_large_share(bytes, limit) &&
                        !part_charge_.owner()->may_grow(state_.streams.size() * kBytesOfPart);
   waits_for_merge_ =
       is_full && !health_.is_failing() && !cannot_rewrite_ && !choose_merge().empty();

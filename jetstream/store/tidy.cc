@@ -95,7 +95,7 @@ bool FileStore::tidy() {
   std::unique_lock lock(mutex_);
   const bool is_tight = pressure_.is_tight() || health_.is_full() || is_near_disk_limit_;
   lock.unlock();
-  const bool has_measured =
+  const bool has_more_to_measure =
       measure_kept_bytes(mutex_, state_, files_, is_tight, clock_.monotonic_ns());
   lock.lock();
   weigh_folder();
@@ -110,7 +110,7 @@ bool FileStore::tidy() {
   weigh_folder();
   free_empty_parts();
   report_indexes();
-  return has_worked || has_measured;
+  return has_worked || has_more_to_measure;
 }
 
 bool FileStore::write_an_index() {
@@ -338,15 +338,23 @@ std::optional<SegmentCopy> FileStore::choose_rewrite() {
     return segment.kept_bytes() + id_bytes(segment);
   };
   // Files in memory do not wear out, and their space has other users.
-  if (tight &&
-      (is_full || pressure_.is_short() || health_.missing_bytes() > 0 || !options_.shares_disk))
+  const bool needs_space = tight && (is_full || pressure_.is_short() ||
+                                     health_.missing_bytes() > 0 || !options_.shares_disk);
+  // The segments of snapshots come last, because their copy may keep `room` until the snapshot ends.
+  for (const bool takes_pinned : {false, true}) {
+    if (!needs_space || !run.empty()) break;
+    const auto is_candidate = [&](const std::shared_ptr<Segment>& segment) {
+      return (takes_pinned || !segment->is_in_snapshot()) && is_usable(segment);
+    };
     run = choose_for_space({{all.begin(), std::ranges::find(all, written_to_)},
                             options_,
                             room,
                             now,
                             pending_.empty(),
                             is_full},
-                           is_usable, id_bytes);
+                           is_candidate, id_bytes);
+    if (std::ranges::none_of(all, &Segment::is_in_snapshot)) break;
+  }
   // Each of the smallest segments frees little, but without its ids it would be released.
   for (size_t i = 0; is_full && run.empty() && all[i] != written_to_; ++i)
     if (has_only_ids(*all[i], now) && all[i]->end > 4 * kPage && is_usable(all[i])) run = {all[i]};
