@@ -25,7 +25,7 @@ struct AcceptedMessage {
 
 struct PublishResult {
   enum class Kind : uint8_t {
-    unknown,  // no decision to report, but the subscriber will still receive the message
+    unknown,    // no decision to report, but the subscriber will still receive the message
     postponed,  // the stream waits for a read or for the rest of a batch; another result follows
     accepted,
     declined,  // rejected, or a duplicate

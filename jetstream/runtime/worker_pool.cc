@@ -119,8 +119,7 @@ void WorkerPool::run() {
     job.state_ = Job::State::running;
     job.woken_ = false;
     const std::string complaint = ready_.empty() ? std::string() : call_another();
-    if (timers_.next_ns() != 0)
-      changed_.notify_one();  // another thread has to watch the timers
+    if (timers_.next_ns() != 0) changed_.notify_one();  // another thread has to watch the timers
     lock.unlock();
     if (!complaint.empty()) complain_(complaint);
     const Next next = job.step_();

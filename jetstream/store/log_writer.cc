@@ -108,8 +108,7 @@ Result<void> LogWriter::lay_ahead(File& file, const Write& batch) {
   if (end <= laid_end_ || batch.bytes.size() > kLayForBytes) return {};
   const uint64_t from = std::min(next_page(end), batch.segment.capacity);
   const uint64_t to = std::min(from + kLayBytes, batch.segment.capacity);
-  const std::vector<std::byte> block(
-      64U << 10);  // a static constant would enlarge the binary
+  const std::vector<std::byte> block(64U << 10);  // a static constant would enlarge the binary
   for (uint64_t at = from; at < to; at += block.size()) {
     const auto zeros = std::span(block).first(std::min(block.size(), to_size(to - at)));
     auto written = write_all(file, zeros, at);

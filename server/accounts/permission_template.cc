@@ -99,8 +99,7 @@ std::string split_template(std::string_view text, std::vector<TemplatePart>& par
 }
 
 bool fits_token(std::string_view value) {
-  constexpr std::string_view kReplacement =
-      "\xEF\xBF\xBD";  // replaces invalid UTF-8
+  constexpr std::string_view kReplacement = "\xEF\xBF\xBD";  // replaces invalid UTF-8
   return !value.empty() && value.find(kReplacement) == value.npos &&
          std::ranges::none_of(value, [](char c) {
            return c == '.' || c == '*' || c == '>' || static_cast<unsigned char>(c) <= ' ' ||

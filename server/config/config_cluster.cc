@@ -27,25 +27,10 @@ class ClusterReader : private ConfigReader {
                     }},
                    {"listen", listen(host, port)},
                    {"port", integer(port, -1, 65535)}};
-    for (const char* key : {"host",
-                            "net",
-                            "authorization",
-                            "tls",
-                            "cluster_advertise",
-                            "advertise",
-                            "no_advertise",
-                            "connect_retries",
-                            "connect_backoff",
-                            "permissions",
-                            "pool_size",
-                            "accounts",
-                            "compression",
-                            "ping_interval",
-                            "ping_max",
-                            "write_deadline",
-                            "write_timeout",
-                            "enabled",
-                            "enable"})
+    for (const char* key : {"host", "net", "authorization", "tls", "cluster_advertise", "advertise",
+                            "no_advertise", "connect_retries", "connect_backoff", "permissions",
+                            "pool_size", "accounts", "compression", "ping_interval", "ping_max",
+                            "write_deadline", "write_timeout", "enabled", "enable"})
       table[key] = ignored;
     walk(v, table, {}, "cluster");
     if (const std::string other = foreign_route(routes, port); !other.empty())

@@ -8,7 +8,8 @@ namespace pipit {
 
 // The notice for a cluster whose routes all lead back to this server.
 inline constexpr const char* kOnlyMember =
-    "all routes of the cluster lead to this server itself: it runs as a single server, which does not "
+    "all routes of the cluster lead to this server itself: it runs as a single server, which does "
+    "not "
     "listen for routes";
 // The notice for a cluster without routes.
 inline constexpr const char* kAloneInCluster =

@@ -10,7 +10,8 @@ int main(int argc, char** argv) {
       OpenServiceA(OpenSCManagerA(NULL, NULL, SC_MANAGER_CONNECT), argv[1], SERVICE_ALL_ACCESS);
   const DWORD code = (DWORD)atoi(argv[2]);
   SERVICE_STATUS status;
-  if (!(code == 0 ? QueryServiceStatus(service, &status) : ControlService(service, code, &status))) {
+  if (!(code == 0 ? QueryServiceStatus(service, &status)
+                  : ControlService(service, code, &status))) {
     printf("error %lu\n", GetLastError());
     return 1;
   }

@@ -10,7 +10,8 @@ namespace pub_ack_text_test {
 using namespace pipit::js;
 
 TEST_CASE("an acknowledgement has a stream and a sequence") {
-  const PubAckText ack = scan_pub_ack(R"({"stream":"S","domain":"hub","seq":18446744073709551615})");
+  const PubAckText ack =
+      scan_pub_ack(R"({"stream":"S","domain":"hub","seq":18446744073709551615})");
   CHECK((ack.stream == "S" && ack.seq == UINT64_MAX && !ack.error && !ack.is_duplicate));
 }
 

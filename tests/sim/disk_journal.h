@@ -4,7 +4,7 @@
 #include <stdint.h>
 
 enum DiskCall {
-  kDiskOpen,     /* `file` is the one with the name in the bytes from now on; it is created if `number` is 1 */
+  kDiskOpen, /* `file` is the one with the name in the bytes from now on; it is created if `number` is 1 */
   kDiskWrite,    /* the bytes, at the offset `number` */
   kDiskAllocate, /* up to the size `number` */
   kDiskTruncate, /* to the size `number` */

@@ -70,7 +70,8 @@ bool play(const Call& call, SimVfs& disk, std::shared_ptr<File>& file) {
   const uint64_t number = call.record.number;
   switch (call.record.call) {
     case kDiskOpen: {
-      auto opened = disk.open(call.bytes, number == 1 ? SimVfs::Mode::create : SimVfs::Mode::existing);
+      auto opened =
+          disk.open(call.bytes, number == 1 ? SimVfs::Mode::create : SimVfs::Mode::existing);
       file = opened.ok() ? opened.value() : nullptr;
       return opened.ok();
     }

@@ -84,7 +84,8 @@ int flock(int descriptor, int how) {
                                                                           : real(descriptor, how);
 }
 
-int pthread_create(pthread_t* thread, const pthread_attr_t* how, void* (*start)(void*), void* with) {
+int pthread_create(pthread_t* thread, const pthread_attr_t* how, void* (*start)(void*),
+                   void* with) {
   REAL("pthread_create", pthread_t*, const pthread_attr_t*, void* (*)(void*), void*);
   return machine()->no_more_threads ? EAGAIN : real(thread, how, start, with);
 }

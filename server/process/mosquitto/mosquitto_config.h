@@ -16,8 +16,8 @@ namespace pipit::mosquitto {
 struct Security {
   std::optional<bool> allow_anonymous;
   std::string password_file, acl_file;  // empty: there is none
-  bool is_unknown = false;      // depends on an unsupported feature, such as a plugin
-  std::vector<size_t> plugins;  // numbers of Plugins, while the files are read
+  bool is_unknown = false;              // depends on an unsupported feature, such as a plugin
+  std::vector<size_t> plugins;          // numbers of Plugins, while the files are read
 };
 
 struct Listener {
