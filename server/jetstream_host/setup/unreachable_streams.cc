@@ -44,9 +44,10 @@ std::string way_to_streams(const Options& options, const std::string& account, b
   if (is_enabled && !all_users_have_accounts(options)) return {};
   return std::string(is_enabled ? "All configured users belong to other accounts"
                                 : "Only other accounts have JetStream") +
-         ". To move them, start without `accounts` or `operator`, run `nats account backup DIR` "
+         ". To move them, start without `accounts` or `operator`, run `nats backup account DIR` "
          "and "
-         "delete them; then start with accounts, and run `nats account restore DIR` as a user of "
+         "delete them; then start with accounts, and run `nats backup restore account DIR` as a "
+         "user of "
          "the new account";
 }
 

@@ -73,7 +73,7 @@ def out_of_reach(pipit):
         log = start_with(account % "").stop()[1]
         check(named + "All configured users belong to other accounts" in log, log)
         start_with(account % "jetstream: enabled,")
-        server.wait_log(re.escape(named + "Only other accounts have JetStream") + ".*nats account restore")
+        server.wait_log(re.escape(named + "Only other accounts have JetStream") + ".*nats backup restore account")
         create("MINE", **{"user": "a", "pass": "a"})
         server.config.write_text(CONFIG.replace("@DIR@", str(server.folder)) + account % "")
         server.send(signal.SIGHUP)
