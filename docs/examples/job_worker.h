@@ -1,7 +1,7 @@
 #pragma once
 #include <pipit/jetstream.h>
 
-inline pipit::Result<pipit::Subscription> work(pipit::JetStream js,
+inline pipit::Result<pipit::Subscription> work(const pipit::JetStream& js,
                                                bool (*send)(std::string_view)) {
   using namespace std::chrono_literals;
   pipit::StreamConfig dead{"DEAD"};

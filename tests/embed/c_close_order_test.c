@@ -8,7 +8,7 @@
 #include <stdlib.h>
 #include <time.h>
 
-#include "check.h"
+#include "tests/embed/check.h"
 
 enum { PATIENCE_MS = 30000 };
 
