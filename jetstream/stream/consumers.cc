@@ -1,6 +1,7 @@
 #include "jetstream/stream/consumers.h"
 
 #include <algorithm>
+#include <utility>
 
 #include "jetstream/consumer/consumer_log.h"
 #include "jetstream/consumer/narrowed_patterns.h"
@@ -10,6 +11,7 @@
 #include "jetstream/stream/shard.h"
 #include "jetstream/stream/stream.h"
 #include "protocol/jetstream/ack_subject.h"
+#include "protocol/jetstream/pull_request.h"
 #include "protocol/to_size.h"
 
 namespace pipit::js {
@@ -20,6 +22,15 @@ constexpr std::string_view kForeignStatus = "NATS/1.0 403 Consumer Belongs To An
 
 // Without a limit, clean_up() of a long stream would queue reads faster than the disk answers them.
 constexpr uint8_t kFarReadsAtOnce = 4;
+
+// Bounds the memory of a stream's late pull requests. Further ones get their status at once.
+constexpr size_t kMaxLatePulls = 4096;
+
+std::string shutdown_status(std::string_view pull_body) {
+  PullRequest request;
+  (void)read_pull_request(pull_body, request);  // an invalid request ends in the same way
+  return status_headers("409 Server Shutdown", request.batch, request.max_bytes);
+}
 
 // The result of a search, whose memory counts while it waits for the reactor.
 struct CountedSearch {
@@ -265,6 +276,8 @@ void Consumers::retry_later() {
 
 void Consumers::end_pulls() {
   for (const auto& [name, consumer] : all_) consumer->server_stops();
+  for (const auto& [reply, status] : std::exchange(late_pulls_, {}))
+    publish({reply, {}, status, {}});
 }
 
 void Consumers::clock_was_set() {
@@ -504,7 +517,15 @@ bool Consumers::receive(const HostMessage& message) {
   if (message.subject.starts_with(ConsumerSubscriptions::kPullPrefix)) {
     Consumer* const one = find(token_before_end(message.subject, 0));
     if (one == nullptr) return false;
-    if (message.is_late) return true;
+    if (message.is_late) {
+      if (message.reply.empty()) return true;
+      std::string status = shutdown_status(message.payload);
+      if (late_pulls_.size() < kMaxLatePulls)
+        late_pulls_.emplace_back(message.reply, std::move(status));
+      else
+        publish({message.reply, {}, status, {}});
+      return true;
+    }
     const std::string_view refusal = refusal_of_pull(*one, message);
     const auto pull = [this](const HostMessage& kept) {
       if (Consumer* const still = find(token_before_end(kept.subject, 0)))

@@ -229,6 +229,9 @@ class Consumers final : public Receiver, public Consumer::World {
     Instant next_at;      // when the search begins or continues, if it is planned
     Instant began_at;     // when the running part of the search began, if one is running
   } gaps_;
+  // The reply subject and status of each pull request that arrived during the server's stop. They
+  // wait for end_pulls(), because a client may answer the status with another request at once.
+  std::vector<std::pair<std::string, std::string>> late_pulls_;
   RecentMessages recent_;
   Interest interest_;
   std::shared_ptr<BacklogSweep> sweep_;

@@ -183,7 +183,8 @@ TEST_CASE_TEMPLATE("a stop acknowledges what it stores, and ignores later reques
     HeldDisk::release();
     const std::string replies = late.rest();
     CHECK(count_of(replies, "\"seq\":") == 20);
-    CHECK_MESSAGE(count_of(replies, "MSG ") == 21, replies);
+    CHECK(count_of(replies, "409 Server Shutdown\r\nNats-Pending-Messages: 1\r\n") == 1);
+    CHECK_MESSAGE(count_of(replies, "MSG ") == 22, replies);
   }
   expect_after_restart(folder, "STREAM.INFO.S", "\"messages\":20,");
   expect_after_restart(folder, "STREAM.INFO.AUDIT", "\"messages\":2,");
