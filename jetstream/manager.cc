@@ -282,10 +282,10 @@ void Manager::run_waiting_requests() {
   requests_->start_all();
 }
 
-void Manager::survey_consumers(std::function<void(ConsumerSurvey)> then) {
+void Manager::survey_consumers(std::function<void(Result<ConsumerSurvey>)> then) {
   worker_->push([this, then = std::move(then)] {
     settle_consumers();
-    if (auto survey = look_at_consumers()) then(std::move(survey).value());
+    then(look_at_consumers());
   });
 }
 

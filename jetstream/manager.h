@@ -81,7 +81,7 @@ class Manager final : public StorageUser {
   // How far all consumers are, by their streams. The worker finds out and calls `then`; when the
   // server stops first, nobody does.
   using ConsumerSurvey = ConsumerApi::Survey;
-  void survey_consumers(std::function<void(ConsumerSurvey)> then);
+  void survey_consumers(std::function<void(Result<ConsumerSurvey>)> then);
   // Its two halves, for a caller that does not want to hold up the API. [the worker] The first waits until earlier publishes
   // are committed. [a thread that may wait for reactors and the disk] The second takes long.
   void settle_consumers();

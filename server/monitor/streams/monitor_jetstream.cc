@@ -116,6 +116,12 @@ std::optional<uint64_t> count_of_subjects(const MonitorInput& in, const std::str
   return found == streams->second.end() ? std::nullopt : std::optional(found->second);
 }
 
+// True if find_details() left the account out. Its streams would seem to have no consumers.
+bool lacks_survey(const MonitorInput& in, const js::Manager& account, const MonitorQuery& query) {
+  return query.consumers && in.consumers != nullptr &&
+         !in.consumers->of_accounts.contains(account.settings().account);
+}
+
 void write_account(PageText& page, JsonWriter& w, const MonitorInput& in,
                    const js::Manager& account, const MonitorQuery& query) {
   const std::string& name = account.settings().account;
@@ -239,7 +245,7 @@ void JetStreamReports::write_account_jsz(PageText& page, const MonitorInput& in,
   JsonWriter w(page.text());
   // One that a reload has taken JetStream from meanwhile has nothing.
   const js::Manager* const account = jetstream_.find(query.account);
-  if (account != nullptr)
+  if (account != nullptr && !lacks_survey(in, *account, query))
     write_account(page, w, in, *account, query);
   else
     w.begin_object().end_object();
@@ -267,7 +273,8 @@ void JetStreamReports::write_jsz(PageText& page, const MonitorInput& in,
   if (const uint64_t lost = jetstream_.storage().lost_messages(); lost > 0) w.field("lost", lost);
   if (const std::vector<js::Manager*> asked = asked_accounts(jetstream_, query); !asked.empty()) {
     w.key("account_details").begin_array();
-    for (const js::Manager* const account : asked) write_account(page, w, in, *account, query);
+    for (const js::Manager* const account : asked)
+      if (!lacks_survey(in, *account, query)) write_account(page, w, in, *account, query);
     w.end_array();
   }
   w.field("total", all.size()).end_object();

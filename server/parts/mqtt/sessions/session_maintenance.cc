@@ -232,7 +232,15 @@ void SessionMaintenance::look_at_queues([[maybe_unused]] bool full) {
                              home = reactor_, owner = realm_.shared_from_this(),
                              most = full ? 0 : static_cast<uint64_t>(options.max_queued_messages),
                              stuck_at = reactor_->now() - options.ack_wait_ns](
-                                const js::Manager::ConsumerSurvey& survey) {
+                                const Result<js::Manager::ConsumerSurvey>& result) {
+    if (!result) {
+      home->mailbox().post([this, owner] {
+        looks_ = false;
+        looked_at_ = {};  // the next check must not be skipped
+      });
+      return;
+    }
+    const js::Manager::ConsumerSurvey& survey = result.value();
     std::vector<LongQueue> queues;
     std::vector<const js::ConsumerState*> states;  // of the same
     if (const auto found = survey.find(std::string(kQueueStream)); found != survey.end())
