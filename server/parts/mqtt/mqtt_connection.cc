@@ -76,7 +76,7 @@ size_t MqttConnection::parse(std::string_view& bytes) {
     if (!fits(frame)) return 0;
     const bool is_complete = bytes.size() >= frame.size();
     if (is_complete && frame.type == Packet::publish && (frame.flags & kQos2Flag) == 0 &&
-        qos2_ != nullptr && !qos2_->publish_unreleased())
+        qos2_ != nullptr && !service_.refuses_publishes() && !qos2_->publish_unreleased())
       return 0;
     if (admission_.paces() && (frame.type == Packet::publish || frame.type == Packet::subscribe) &&
         !admission_.pace(frame.body_size, is_complete))
@@ -139,7 +139,11 @@ void MqttConnection::on_acknowledgement(Packet type, std::string_view body) {
   proto::mqtt::Acknowledgement ack;
   if (const Reason why = read_acknowledgement(body, version_, ack); why != Reason::success)
     return fail(why, "invalid acknowledgement packet");
-  if (type == Packet::pubrel) return qos2().release(ack.packet_id);
+  if (type == Packet::pubrel) {
+    // A stopping server might store the message and close before its PUBCOMP.
+    if (service_.refuses_publishes() && qos2().is_unpublished(ack.packet_id)) return;
+    return qos2().release(ack.packet_id);
+  }
   if (type == Packet::pubrec && !is_error(ack.reason)) return on_pubrec(ack.packet_id);
   end_flight(ack.packet_id);
 }

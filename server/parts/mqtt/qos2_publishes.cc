@@ -24,6 +24,17 @@ ReceivedPublishes& Qos2Publishes::received() {
   return *received_;
 }
 
+bool Qos2Publishes::is_unpublished(uint16_t packet_id) {
+  const auto found = received().find(packet_id);
+  return found != received().end() && !found->second.is_published;
+}
+
+bool Qos2Publishes::awaits_store() {
+  return std::ranges::any_of(received(), [](const auto& each) {
+    return each.second.is_storing || !each.second.is_stored;
+  });
+}
+
 // ---- From PUBLISH to PUBREC.
 
 void Qos2Publishes::receive(uint16_t packet_id, ReceivedPublish&& publish) {

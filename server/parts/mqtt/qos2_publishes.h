@@ -30,6 +30,10 @@ class Qos2Publishes {
 
   // True if a PUBLISH with this packet id is a retransmission.
   bool contains(uint16_t packet_id) { return received().contains(packet_id); }
+  // True if the message has been received, but not routed yet.
+  bool is_unpublished(uint16_t packet_id);
+  // True while a PUBREC or PUBCOMP depends on a write in progress.
+  bool awaits_store();
   // Closes the connection if there is no room for the message.
   void receive(uint16_t packet_id, ReceivedPublish&& publish);
   void release(uint16_t packet_id);

@@ -125,7 +125,7 @@ class Service final : public SessionReports {
   // The server stops. Connections now ignore publishes with QoS 1 and 2, which their clients repeat after reconnecting.
   void refuse_publishes() { refuses_publishes_ = true; }
   bool refuses_publishes() const { return refuses_publishes_; }
-  // [that reactor] True while a PUBACK for one of its open connections waits for the store.
+  // [that reactor] True while a PUBACK, PUBREC or PUBCOMP of an open connection waits for the store.
   static bool owes_pubacks(Reactor& reactor);
 
   // SessionReports
