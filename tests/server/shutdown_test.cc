@@ -339,6 +339,42 @@ TEST_CASE(
   }
   expect_after_restart(folder, "STREAM.INFO.S", "\"messages\":2,");
 }
+
+TEST_CASE("a stop sends the PUBCOMP of what it stores, and ignores a later PUBREL") {
+  const TempDir folder;
+  {
+    Options options = options_with_store(folder);
+    options.server_name = "server";
+    options.mqtt.host = "127.0.0.1";
+    options.mqtt.port = -1;
+    ThreeReactors host(options);
+    Caller client(host);
+    client.create_queue("IDLE");
+    client.create_stream("S");
+    client.say("SUB read 2\r\nSUB S 3\r\n");
+    client.wait_in_pull();
+    Talk device(host.server->mqtt_port());
+    device.say("\x10\x0d\0\4MQTT\4\2\0\0\0\1d"s);  // CONNECT with a clean session
+    REQUIRE(device.hears(host, "\x20\2\0\0"s));
+    for (const char packet_id : {'\1', '\2'}) {
+      device.say("\x35\6\0\1S\0"s + packet_id + 'x');  // retained, with QoS 2
+      REQUIRE(device.hears(host, "\x50\2\0"s + packet_id));
+    }
+    const HeldDisk disk;
+    device.say("\x62\2\0\1"s);  // PUBREL
+    client.expect("MSG S 3");
+    host.server->stop([] {});
+    client.expect(kPullEnded);
+    // Outside a stop, either of these packets would publish the second message.
+    device.say("\x62\2\0\2"s);
+    device.say("\x30\6\0\4read"s);
+    client.expect("MSG read");
+    HeldDisk::release();
+    REQUIRE(device.sees_the_end(host));
+    CHECK(device.heard() == "\x70\2\0\1"s);
+  }
+  expect_after_restart(folder, "STREAM.INFO.S", "\"messages\":1,");
+}
 #endif
 
 }  // namespace shutdown_test
