@@ -27,7 +27,8 @@ OTHER_NAMES = set(re.findall(r"\w+", """
 ROOT = Path(__file__).resolve().parents[2]
 PAGES = pages(ROOT)
 # The pages for contributors are not in the Debian package, so the manual names them without a link.
-ALL_PAGES = PAGES | {name: Page(ROOT, name) for name in ("tests/README.md", "tests/promises.md", "bench/README.md")}
+FOR_CONTRIBUTORS = ("tests/README.md", "tests/promises.md", "bench/README.md", "jetstream/INTERNAL_STREAMS.md")
+ALL_PAGES = PAGES | {name: Page(ROOT, name) for name in FOR_CONTRIBUTORS}
 KEYS_OF_NATS_SERVER = set((ROOT / "tests/docs/nats_server_keys.txt").read_text().split())
 # Flags that the manual names and --help does not: of other programs, and refused ones.
 OTHER_FLAGS = {"--repair", "--give-up-unreadable", "--max-bytes", "--max-age", "--routes", "--list", "--gc-sections",

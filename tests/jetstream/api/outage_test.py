@@ -343,7 +343,7 @@ def an_update_leaves_running_delays(server, client):
 
 
 def newer_records_lie_where_63a3ef68_skips_them(server, client):
-    """That build stops reading at an unknown record, and then deletes held jobs. See STORE_FORMAT.md."""
+    """That build stops reading at an unknown record, and then deletes held jobs. See INTERNAL_STREAMS.md."""
     client.queue()
     client.consumer(metadata={DELAYS: "1h"})
     client.fill("a")
