@@ -106,25 +106,27 @@ class HistoryRead::Work {
     return {};
   }
 
-  // Whether the stream has every sequence after `after`, up to `last`. A count may walk a whole segment, or a whole
-  // stream in memory, so short ranges are listed. A first, small list suffices where many are missing.
+  // Whether the stream has every sequence after `after`, up to `last`. `after` never decreases. A count may walk a whole
+  // segment, so short ranges are listed. In memory, each count of a stream with holes walks to its end, so long ranges are
+  // then listed as well. A first, small list suffices where many are missing.
   Result<bool> has_all_between(uint64_t after, uint64_t last) {
-    if (last <= after) return true;
-    const uint64_t wanted = last - after;
-    for (const uint64_t most : {kProbedRange, kShortRange}) {
-      const uint64_t count = std::min(wanted, most);
+    const bool may_count = !(has_hole_ && stream_.config.storage == StorageKind::memory);
+    after = std::max(after, listed_through_);
+    for (uint64_t most = kProbedRange; after < last; most = kShortRange) {
+      const uint64_t count = std::min(last - after, most);
       const auto all =
           snapshot_->list_range({}, {after + 1, after + count}, static_cast<size_t>(count));
       if (!all) return all.error();
       if (all.value().size() < count) return false;
-      if (count == wanted) return true;
-      if (wanted > kShortRange) break;
+      listed_through_ = after += count;
+      if (may_count && last - after > kShortRange) break;
     }
+    if (last <= after) return true;
     const auto from_first = snapshot_->count({}, after + 1),
                behind = snapshot_->count({}, last + 1);
     if (!from_first) return from_first.error();
     if (!behind) return behind.error();
-    return from_first.value() - behind.value() == wanted;
+    return from_first.value() - behind.value() == last - after;
   }
 
   // False if a limit or rollups apply to each of several subjects, or messages have their own times to live.
@@ -154,7 +156,11 @@ class HistoryRead::Work {
     if (!query_.wants_gaps) return {};
     next_range_ = 1;
     stride_ = end_range_ = query_.backwards ? batch_.messages.size() : batch_.gaps.size();
-    if (query_.backwards) return {};
+    if (query_.backwards) {
+      // The next page ends before this range. A request for one message must not wait for a copy's origin.
+      if (batch_.previous != 0 && !follows_kept_message(0)) next_range_ = 0;
+      return {};
+    }
     const auto is_complete = are_complete(0, 0);
     if (!is_complete) return is_complete.error();
     if (is_complete.value()) return {};
@@ -171,6 +177,8 @@ class HistoryRead::Work {
     stride_ = std::min(stride_, end_range_ - next_range_);
     const auto is_complete = are_complete(next_range_, next_range_ + stride_ - 1);
     if (!is_complete) return is_complete.error();
+    const bool is_leading = next_range_ == 0 && !query_.backwards;
+    if (!is_complete.value() && !is_leading) has_hole_ = true;
     if (is_complete.value()) {
       next_range_ += stride_;
       stride_ *= 2;
@@ -181,6 +189,7 @@ class HistoryRead::Work {
           follows_kept_message(next_range_) ? HistoryGap::undecided : HistoryGap::possible;
       ++next_range_;
     }
+    if (is_leading) stride_ = end_range_;
     return {};
   }
 
@@ -195,6 +204,9 @@ class HistoryRead::Work {
   size_t next_range_ = 0,
          end_range_ = 0;  // the entries of batch_.gaps that are still to be examined
   size_t stride_ = 1;     // how many of them are examined next
+  uint64_t listed_through_ =
+      0;                   // has_all_between() need not look at sequences up to this one again
+  bool has_hole_ = false;  // a sequence is missing after a stored message
 };
 
 HistoryRead::HistoryRead(SetupRef stream, HistoryQuery query)

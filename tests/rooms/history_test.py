@@ -274,6 +274,8 @@ def each_gap_of_a_batch() -> None:
             answer = older(boss, "99999.50.chat.a")
             equal([(each["seq"], each.get("gap", False)) for each in answer["messages"]], expected)
             equal([answer["through"], older(boss, "7.1.chat.none")["through"]], [last, 6])
+            pages = [older(boss, f"{seq + 1}.1.chat.a")["messages"][0] for seq, _ in expected]
+            equal([(each["seq"], each.get("gap", False)) for each in pages], expected)
 
 
 def a_rollup_is_a_gap() -> None:
