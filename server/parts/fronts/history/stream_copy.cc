@@ -113,12 +113,14 @@ void StreamCopy::compare() {
   });
 }
 
-// A scan may take long, and pages need not wait for it.
+// A round may scan or wait for the mirror, and pages need not wait for it.
 void StreamCopy::on_ask() {
-  compare();  // also follows a scan that ends before the answer
-  if (round_ == nullptr || round_->scan == nullptr) return;
+  compare();  // also follows a round that ends before the answer
+  if (round_ == nullptr || round_->origin.created_ns == 0) return;  // a first reply is due
   ask_hub({}, [this, asked_ns = front_.reactor().after(0),
                copied_seq = state().last_seq](const OriginInfo& origin) {
+    // The next round decides whether the hub has lost messages, unless a scan delays it.
+    if (origin.counts.last_seq < copied_seq && round_->scan == nullptr) return;
     if (origin.created_ns == origin_.created_ns) set_origin_state(origin, asked_ns, copied_seq);
   });
 }
