@@ -71,6 +71,35 @@ test("what a stream has removed before an empty room was loaded is no gap", asyn
   deepEqual(await tab.run(() => visitor.gaps), [false, false, false]);
 });
 
+test("older pages report the gap before them, and the start of a feed does not", async (t) => {
+  const { world, tab } = await start(t, "max_msgs_per_subject: 1");
+  for (const room of "abbcc") await world.ask(`chat.${room}`, room);
+  await tab.run(() => new Promise((onLoaded) => {
+    globalThis.feed = visitor.pipit.follow("chat.*", { last: 1, onLoaded, onMessage: ({ gap }) => visitor.gaps.push(gap) });
+  }));
+  deepEqual(await tab.run(async () => [...visitor.gaps, (await feed.older(1))[0].gap, (await feed.older(1))[0].gap]), [false, true, false]);
+});
+
+for (const [fate, subject] of [["replaced", "chat.lobby"], ["removed", "chat.other"]]) {
+  test(`a message that is ${fate} during a load is a gap`, async (t) => {
+    const { world, tab } = await start(t, "max_msgs: 1");
+    await world.ask("chat.lobby", "lost");
+    await tab.run((to) => new Promise((onLoaded) => {
+      const { nats } = visitor.pipit, requestMany = nats.requestMany.bind(nats);
+      nats.requestMany = async (...values) => {
+        nats.requestMany = requestMany;
+        const replies = await Array.fromAsync(await requestMany(...values));
+        await nats.request(to, "newer", { timeout: 60_000 });
+        return replies;
+      };
+      visitor.pipit.follow("chat.lobby", { after: 0, onLoaded, onMessage: ({ gap }) => visitor.gaps.push(gap) });
+    }), subject);
+    await world.ask("chat.lobby", "next");
+    await tab.until(() => visitor.gaps.length > 0);
+    equal(await tab.run(() => visitor.gaps[0]), true);
+  });
+}
+
 test("after an outage, a message is stored once in a subject whose value changes before each read", async (t) => {
   const { world, line, tab, send, cut, endLongOutage } = await start(t, "max_msgs_per_subject: 1");
   await tab.run(() => {
@@ -104,6 +133,34 @@ test("after an outage, an increment counts once, or rejects if the history canno
   deepEqual([await found, await unsent], [1, 9]);
   match(await replaced, /may have been counted/);
   deepEqual([await add("chat.found"), await add("chat.replaced"), await add("chat.unsent")], ["3", "4", "5"]);
+});
+
+test("an increment is not repeated because its counter has passed through zero", async (t) => {
+  const { world, line, publish, send, cut, endLongOutage } = await start(t, "allow_msg_counter: true, max_msgs_per_subject: 1");
+  line.loseAnswers();
+  const unacknowledged = send("chat.likes", kIncrement);
+  await eventually(async () => await world.stored("CHAT") === 1);
+  await cut();
+  for (const step of ["-1", "+1"]) await publish("chat.likes", "", { "Nats-Incr": step });
+  await endLongOutage();
+  match(String(await unacknowledged), /may have been counted/);
+});
+
+test("an increment that a full account has refused keeps waiting", async (t) => {
+  const { world, tab, publish, send } = await start(t, "allow_msg_counter: true, max_msgs_per_subject: 1");
+  for (let count = 0; count < 2; ++count) await publish("chat.likes", "", kIncrement);
+  // The back end refuses the first attempt in place of the stream, and the duplicate window passes meanwhile.
+  world.backend.subscribe("nowhere", { callback: (_, message) => message.respond(JSON.stringify({ error: errorOf("account_resources_exceeded") })) });
+  await world.backend.flush();
+  await tab.run(() => {
+    const { nats } = visitor.pipit, requestMany = nats.requestMany.bind(nats), { now } = Date;
+    nats.requestMany = (_, ...values) => {
+      nats.requestMany = requestMany;
+      Date.now = () => now() + 180_000;
+      return requestMany("nowhere", ...values);
+    };
+  });
+  equal(await send("chat.likes", kIncrement), 3);
 });
 
 test("a forbidden rollup rejects, and later messages of its subject are stored", async (t) => {

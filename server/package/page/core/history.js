@@ -28,6 +28,7 @@ export class History {
   #after;  // the sequence after which it begins; undefined: it begins at #since, or with the last messages
   #since;  // Unix milliseconds; the first message or marker turns it into a position
   #end = 0;  // the last stored sequence when the load began; Infinity: the server has not told it yet
+  #expected = 0;  // the first sequence that a load has found and the feed should deliver; 0: none
   /** @type {boolean | undefined} */ #serverMarks;  // undefined: no request has succeeded in this session
   /** @type {number | undefined} */ #behindAt;  // when `onBehind` is due
   #isLoaded = false;
@@ -145,8 +146,11 @@ export class History {
     if (startsAtTime) return;
     if (!this.#position) this.more = after === undefined ? batch.more : after > 0 && newest !== undefined;
     const position = this.#position ??= { stream: batch.stream, oldest: 0, newest: after ?? 0, time: newest?.time.getTime() ?? 0 };
+    this.#expected ||= this.#end;
+    // What precedes the feed's first message is no gap.
+    if (batch.messages[0]) batch.messages[0].gap = false;
     // In an empty room, what the stream has removed so far is no gap.
-    if (!newest && !batch.partial) position.newest ||= batch.through;
+    if (!this.#expected && !batch.partial) position.newest ||= batch.through;
     if (after === undefined) for (const message of batch.messages) if (position === this.#position) this.#deliver(position, message);
     if (position === this.#position && position.newest >= this.#end) this.#reportLoaded();
   }
@@ -197,7 +201,7 @@ export class History {
     this.#unsubscribe?.();
     this.#position = this.#unsubscribe = this.#behindAt = undefined;
     this.more = this.#isLoaded = false;
-    this.#end = 0;
+    this.#end = this.#expected = 0;
   }
 
   #restart(skipsAhead = false) {
@@ -246,7 +250,9 @@ export class History {
       Object.assign(position, { newest: previous, time: this.#since });
       this.more = previous > 0;
     }
+    const hasMissed = position.newest === 0 && this.#expected > 0 && (isMark || seq > this.#expected);
     if (isMark) {
+      if (hasMissed) return this.#reportLoaded();  // the first message reports the gap
       // The first message of an empty room would repeat the marker's gap, which precedes this feed.
       const skipsOldGap = position.newest === 0 && header("Pipit-Gap") === "removed";
       position.newest ||= seq;
@@ -255,7 +261,7 @@ export class History {
     }
     session.storedAt = performance.now();
     if (!position.oldest) this.more = previous > 0;
-    const gap = header("Pipit-Gap") === "removed" && (position.newest > 0 || this.#isLoaded);
+    const gap = header("Pipit-Gap") === "removed" && (position.newest > 0 || this.#isLoaded || hasMissed);
     this.#deliver(position, Object.assign(messageOf(raw), { seq, time: new Date(header("Nats-Time-Stamp")), gap }));
     if (!this.#isLoaded && position === this.#position && seq >= this.#end) this.#passedEnd();
   }

@@ -2,14 +2,14 @@
 /** @import { StoredMessage, Waiting } from "../types.js" */
 /** @import { Session } from "./session.js" */
 /** @import { Store } from "./store.js" */
-import { InvalidArgumentError, PermissionViolationError } from "@nats-io/nats-core";
+import { InvalidArgumentError, NoRespondersError, PermissionViolationError } from "@nats-io/nats-core";
 import { codeOf, errCodeOf, lacksHistory, textOf } from "./errors.js";
 import { fromBase64, kEnd, kMaxCount, randomId, toBase64 } from "./messages.js";
 import { backoffMs, kLongestTimerMs, kSlowestBytesPerMs, sleep } from "./timing.js";
 
 const kMaxWaiting = 1000, kMaxWaitingSize = 1_000_000;  // characters and bytes
 const kClockMarginMs = 60_000;  // between the login service and the stream's server
-const kAccountFull = 10002, kStoreFailed = 10077, kRollupFailed = 10111, kIncrementMissing = 10169;  // JetStream's err_code
+const kAccountFull = 10002, kServerFull = 10023, kStoreFailed = 10077, kRollupFailed = 10111, kIncrementMissing = 10169;  // JetStream's err_code
 const kMayBeCounted = "The increment may have been counted, and the counter's history is too short to tell.";
 
 export class SendError extends Error {
@@ -71,15 +71,19 @@ function isFinal(error, { headers = {} }) {
   }
 }
 
+/** Whether a temporary error proves that the attempt stored nothing. A timeout or a failing disk does not. @param {unknown} error */
+function isRefusal(error) {
+  if (errCodeOf(error) === kStoreFailed) return textOf(error).startsWith("maximum ");
+  return error instanceof NoRespondersError || codeOf(error) === 429 || [kAccountFull, kServerFull].includes(errCodeOf(error));
+}
+
 /**
  * Whether a counter's total may include an attempt that its history no longer shows.
  * @param {Entry} entry @param {StoredMessage | undefined} oldest The oldest message that a search has read.
  */
 function mayBeCounted({ headers, mayBeStored, since }, oldest) {
   if (!mayBeStored || !headers?.["Nats-Incr"]) return false;
-  if (!oldest) return true;
-  const beganAtZero = Number(/-?\d+/.exec(oldest.text)?.[0]) === Number(oldest.headers.get("Nats-Incr"));
-  return !beganAtZero && oldest.time.getTime() >= since;
+  return !oldest || (oldest.seq > 1 && oldest.time.getTime() >= since);
 }
 
 /**
@@ -229,8 +233,7 @@ export class Outbox {
         if (this.#isSettledElsewhere(entry)) {
           this.#settle(entry, 0);
         } else if (this.#arrivesInWindow(entry)) {
-          entry.mayBeStored = true;
-          this.#settle(entry, await this.#publish(session, entry));
+          await this.#attempt(session, entry);
         } else if (searches.has(subject)) {
           await searches.get(subject);
         } else {
@@ -257,6 +260,18 @@ export class Outbox {
     }
     ids.delete(id);
     queueMicrotask(() => this.#send(subject));
+  }
+
+  /** @param {Session} session @param {Entry} entry */
+  async #attempt(session, entry) {
+    const { mayBeStored } = entry;
+    entry.mayBeStored = true;
+    try {
+      this.#settle(entry, await this.#publish(session, entry));
+    } catch (error) {
+      if (session.isOpen && isRefusal(error)) entry.mayBeStored &&= mayBeStored;
+      throw error;
+    }
   }
 
   /** Whether the stream would still know the id of an earlier attempt, even after an upload on the slowest supported link. @param {Entry} entry */
