@@ -173,9 +173,9 @@ constexpr Reader kReaders[] = {
     {"scrub", scrub},
     {"filters", make_filters}};
 
-class Simulation {
+class SegmentSimulation {
  public:
-  explicit Simulation(uint64_t seed) : seed_(seed), random_(seed), original_(seed) {
+  explicit SegmentSimulation(uint64_t seed) : seed_(seed), random_(seed), original_(seed) {
     options_.segment_bytes = 64U << 10;
     if (seed % 2 == 0) options_.descriptors = 0;  // only one segment stays open
     if (seed % 4 >= 2) options_.cache_bytes = 0;
@@ -313,7 +313,7 @@ int main(int argc, char** argv) {
   const uint64_t seeds = argc > 2 ? std::strtoull(argv[2], nullptr, 10) : 12;
   int failures = 0;
   for (unsigned long long seed = first; seed < first + seeds; ++seed) {
-    Simulation simulation(seed);
+    SegmentSimulation simulation(seed);
     const auto check = [&](const Reader& reader, bool is_cold) {
       const std::string fault = simulation.check(reader, is_cold);
       if (fault.empty()) return;
