@@ -12,7 +12,7 @@ from dataclasses import dataclass
 from pathlib import Path
 
 from tests.support.power_cut import PowerCutServer
-from tests.support.server_process import PATIENCE_S, Missing, ServerProcess, check
+from tests.support.server_process import PATIENCE_S, Missing, ServerProcess
 from tests.swarm.disk import Disk
 
 INTERRUPTIONS = ("stop", "kill", "power_cut", "reload")
@@ -146,11 +146,11 @@ class Node:
         self.lives[-1].stopped_slowly = time.monotonic() - began >= STOP_WAIT_S
         self._keep_log(log)
 
-    def check_store(self) -> None:
-        """Runs `pipit check` on the stopped server's store."""
+    def check_store(self) -> str:
+        """Runs `pipit check` on the stopped server's store. Returns its output if it fails."""
         done = subprocess.run([self._program, "check", self.store], capture_output=True, text=True, check=False,
                               timeout=PATIENCE_S)
-        check(done.returncode == 0, f"pipit check exited with status {done.returncode}:", done.stdout, done.stderr)
+        return (done.stdout + done.stderr or f"exit status {done.returncode}") if done.returncode else ""
 
     def close(self, keeps_store: bool) -> None:
         if not self._server:

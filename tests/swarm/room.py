@@ -5,7 +5,7 @@ from itertools import pairwise
 from typing import Any, NamedTuple
 
 from tests.swarm.connection import Connection
-from tests.swarm.exemptions import Documented, Exemption, KnownDefect
+from tests.swarm.exemptions import Documented, Exemption
 from tests.swarm.ledger import Entry, Ledger, label_of
 from tests.swarm.streams import SECOND_NS, create_stream, read_stream
 from tests.swarm.workload import Workload
@@ -13,7 +13,6 @@ from tests.swarm.workload import Workload
 LIMITS: dict[str, dict[str, Any]] = {
     "none": {}, "messages": {"max_msgs": 10}, "bytes": {"max_bytes": 16000}, "per_subject": {"max_msgs_per_subject": 5},
     "age": {"max_age": SECOND_NS}, "rollups": {"allow_rollup_hdrs": True}}
-HIDDEN_ROLLUP = KnownDefect("no gap is reported for the messages that a rollup has deleted")
 FORGOTTEN_ID = Documented("GUARANTEES_APPENDIX.md#web-pages", "the retry of a deleted message is stored again")
 
 
@@ -117,8 +116,7 @@ class Room:
             expect(not missed & stored or self.limit == "age", "a reader skips no stored message", *evidence)
             if not before.sequence:
                 continue
-            expect(after.has_gap or not missed or was_upgraded, "each jump has a reported gap", *evidence,
-                   unless=HIDDEN_ROLLUP if self.limit == "rollups" else None)
+            expect(after.has_gap or not missed or was_upgraded, "each jump has a reported gap", *evidence)
             expect(not after.has_gap or (between and self.limit != "none"),
                    "no gap is reported where nothing can be missing", *evidence)
             if after.has_gap and not self._is_counted:
