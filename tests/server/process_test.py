@@ -715,6 +715,7 @@ def reads_behind_publishes():
                 created = reader.request(f"$JS.API.CONSUMER.CREATE.{stream}.C", json.dumps(
                     {"stream_name": stream, "config": {"name": "C", "ack_policy": "none"}})).data
                 check(b'"error"' not in created, created)
+                value = b""
                 for number in range(10):
                     for read in (
                             lambda: reader.request(f"$JS.API.DIRECT.GET.{stream}.{key}").data,
@@ -724,6 +725,9 @@ def reads_behind_publishes():
                             lambda: base64.b64decode(api("STREAM.MSG.GET", last_by_subj=key)
                                                      ["message"]["data"]),
                             pull):
+                        # The previous value may be delivered until its removal commits, so take it first.
+                        if read is pull:
+                            equal(pull(), value)
                         value = b"%d %d" % (number, id(read))
                         writer.publish(key, value)
                         writer.flush()
