@@ -49,7 +49,8 @@ class CommitWait {
   void stop();
 
  private:
-  const store::Commits* commits_ = &store::Commits::none();
+  store::Commits empty_;  // used until share()
+  const store::Commits* commits_ = &empty_;
   std::function<void()> on_wait_, resume_;
   std::atomic<bool> active_{false}, is_watched_{false};
   std::atomic<bool> stopped_{false};

@@ -6,11 +6,6 @@
 
 namespace pipit::js::store {
 
-const Commits& Commits::none() {
-  static const Commits empty;
-  return empty;
-}
-
 void Commits::Level::add(Failure failure) {
   for (; !failures.empty() && failures.back().through + 1 >= failure.from; failures.pop_back())
     failure.from = std::min(failure.from, failures.back().from);

@@ -32,9 +32,6 @@ class Commits {
   // The history keeps this many ranges of failed tickets. Adjacent ranges count as one.
   static constexpr size_t kMaxRanges = 64;
 
-  // A record without commits, for users that have no store on a disk.
-  static const Commits& none();
-
   // The tickets [first, last] are pending as long as `last` is, and committed only if all of them are. If `first`
   // exceeds `last`, only `last` counts. The ticket 0 is committed.
   CommitOutcome outcome(Ticket first, Ticket last, AckWhen when) const {

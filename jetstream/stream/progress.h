@@ -36,7 +36,8 @@ class Progress {
   uint64_t failures() const { return commits_->failures() + lost_writes_.load(); }
 
  private:
-  const store::Commits* commits_ = &store::Commits::none();
+  store::Commits empty_;  // used until share()
+  const store::Commits* commits_ = &empty_;
   std::function<void()> on_wait_;
   std::atomic<bool> waits_{false};
   std::atomic<uint64_t> lost_writes_{0};
