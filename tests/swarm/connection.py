@@ -59,6 +59,19 @@ class Call:
         return self.reply
 
 
+class SharedClient(NatsClient):
+    """Sends each operation whole, so that the reader thread's PONG cannot land inside another thread's publish."""
+
+    def __init__(self, port: int, line: WebSocket | None, login: Mapping[str, Any]) -> None:
+        self._sending = threading.Lock()
+        NatsClient.__init__(self, port, line, **login)
+
+    def send(self, data: bytes) -> None:
+        with self._sending:
+            for start in range(0, len(data), FRAME_BYTES):
+                NatsClient.send(self, data[start:start + FRAME_BYTES])
+
+
 class Connection:
     """Any thread may call it. Reply callbacks run on its reader thread, and must not wait for the server."""
 
@@ -149,7 +162,7 @@ class Connection:
     def _read_connection(self) -> None:
         life = self.node.lives[-1]
         line = WebSocket(self.node.port("websocket")) if self._websocket else None
-        client = NatsClient(self.node.port(), line, **self._login)
+        client = SharedClient(self.node.port(), line, self._login)
         with self._lock:
             self._client = client
             if life is not self.node.lives[-1]:
@@ -176,6 +189,5 @@ class Connection:
     def _write(self, data: bytes) -> None:
         # The reader notices a lost connection, after it has read the last replies.
         with contextlib.suppress(OSError):
-            for start in range(0, len(data), FRAME_BYTES):
-                if self._client:
-                    self._client.send(data[start:start + FRAME_BYTES])
+            if self._client:
+                self._client.send(data)
