@@ -58,11 +58,11 @@ const std::string& TlsSession::fault() const { return impl_->fault; }
 
 bool signatures_built() { return false; }
 std::optional<RsaNumbers> parse_rsa_public_key(std::string_view) { return std::nullopt; }
-bool verify_rs256(std::string_view, std::string_view, std::string_view, std::string_view) {
-  return false;
+std::unique_ptr<SignatureKey> parse_rs256_key(std::string_view, std::string_view) {
+  return nullptr;
 }
-bool verify_es256(std::string_view, std::string_view, std::string_view, std::string_view) {
-  return false;
+std::unique_ptr<SignatureKey> parse_es256_key(std::string_view, std::string_view) {
+  return nullptr;
 }
 
 std::string crypto_library_error() { return "this pipit is built without TLS"; }

@@ -7,6 +7,7 @@
 #include <mbedtls/rsa.h>
 
 #include <array>
+#include <memory>
 #include <string>
 
 #include "transport/tls_mbedtls.h"
@@ -31,6 +32,56 @@ using Curve = mbed::Owned<mbedtls_ecp_group, mbedtls_ecp_group_init, mbedtls_ecp
 using Point = mbed::Owned<mbedtls_ecp_point, mbedtls_ecp_point_init, mbedtls_ecp_point_free>;
 using Number = mbed::Owned<mbedtls_mpi, mbedtls_mpi_init, mbedtls_mpi_free>;
 
+class MbedRs256Key final : public SignatureKey {
+ public:
+  bool load(std::string_view modulus, std::string_view exponent) {
+    if (mbedtls_pk_setup(key_.get(), mbedtls_pk_info_from_type(MBEDTLS_PK_RSA)) != 0) return false;
+    mbedtls_rsa_context* const rsa = mbedtls_pk_rsa(*key_.get());
+    if (mbedtls_rsa_import_raw(rsa, bytes_of(modulus), modulus.size(), nullptr, 0, nullptr, 0,
+                               nullptr, 0, bytes_of(exponent), exponent.size()) != 0 ||
+        mbedtls_rsa_complete(rsa) != 0 || mbedtls_rsa_check_pubkey(rsa) != 0)
+      return false;
+    const size_t bits = mbedtls_pk_get_bitlen(key_.get());
+    return bits >= kRsaMinBits && bits <= kRsaMaxBits;
+  }
+
+  bool verify(std::string_view data, std::string_view signature) override {
+    Digest digest;
+    return hash(data, digest) &&
+           mbedtls_pk_verify(key_.get(), MBEDTLS_MD_SHA256, digest.data(), digest.size(),
+                             bytes_of(signature), signature.size()) == 0;
+  }
+
+ private:
+  mbed::Key key_;
+};
+
+class MbedEs256Key final : public SignatureKey {
+ public:
+  bool load(std::string_view x, std::string_view y) {
+    if (x.size() != kP256Size || y.size() != kP256Size) return false;
+    const std::string uncompressed = std::string("\x04").append(x).append(y);
+    return mbedtls_ecp_group_load(curve_.get(), MBEDTLS_ECP_DP_SECP256R1) == 0 &&
+           mbedtls_ecp_point_read_binary(curve_.get(), point_.get(), bytes_of(uncompressed),
+                                         uncompressed.size()) == 0 &&
+           mbedtls_ecp_check_pubkey(curve_.get(), point_.get()) == 0;
+  }
+
+  bool verify(std::string_view data, std::string_view signature) override {
+    Number r, s;
+    Digest digest;
+    return signature.size() == 2 * kP256Size && hash(data, digest) &&
+           mbedtls_mpi_read_binary(r.get(), bytes_of(signature), kP256Size) == 0 &&
+           mbedtls_mpi_read_binary(s.get(), bytes_of(signature) + kP256Size, kP256Size) == 0 &&
+           mbedtls_ecdsa_verify(curve_.get(), digest.data(), digest.size(), point_.get(), r.get(),
+                                s.get()) == 0;
+  }
+
+ private:
+  Curve curve_;
+  Point point_;
+};
+
 }  // namespace
 
 bool signatures_built() { return true; }
@@ -52,41 +103,16 @@ std::optional<RsaNumbers> parse_rsa_public_key(std::string_view encoded) {
   return numbers;
 }
 
-bool verify_rs256(std::string_view modulus, std::string_view exponent, std::string_view data,
-                  std::string_view signature) {
-  mbed::Key key;
-  Digest digest;
-  if (!hash(data, digest) ||
-      mbedtls_pk_setup(key.get(), mbedtls_pk_info_from_type(MBEDTLS_PK_RSA)) != 0)
-    return false;
-  mbedtls_rsa_context* const rsa = mbedtls_pk_rsa(*key.get());
-  if (mbedtls_rsa_import_raw(rsa, bytes_of(modulus), modulus.size(), nullptr, 0, nullptr, 0,
-                             nullptr, 0, bytes_of(exponent), exponent.size()) != 0 ||
-      mbedtls_rsa_complete(rsa) != 0 || mbedtls_rsa_check_pubkey(rsa) != 0)
-    return false;
-  const size_t bits = mbedtls_pk_get_bitlen(key.get());
-  return bits >= kRsaMinBits && bits <= kRsaMaxBits &&
-         mbedtls_pk_verify(key.get(), MBEDTLS_MD_SHA256, digest.data(), digest.size(),
-                           bytes_of(signature), signature.size()) == 0;
+std::unique_ptr<SignatureKey> parse_rs256_key(std::string_view modulus, std::string_view exponent) {
+  auto key = std::make_unique<MbedRs256Key>();
+  if (!key->load(modulus, exponent)) return nullptr;
+  return key;
 }
 
-bool verify_es256(std::string_view x, std::string_view y, std::string_view data,
-                  std::string_view signature) {
-  if (x.size() != kP256Size || y.size() != kP256Size || signature.size() != 2 * kP256Size)
-    return false;
-  const std::string uncompressed = std::string("\x04").append(x).append(y);
-  Curve curve;
-  Point point;
-  Number r, s;
-  Digest digest;
-  return hash(data, digest) && mbedtls_ecp_group_load(curve.get(), MBEDTLS_ECP_DP_SECP256R1) == 0 &&
-         mbedtls_ecp_point_read_binary(curve.get(), point.get(), bytes_of(uncompressed),
-                                       uncompressed.size()) == 0 &&
-         mbedtls_ecp_check_pubkey(curve.get(), point.get()) == 0 &&
-         mbedtls_mpi_read_binary(r.get(), bytes_of(signature), kP256Size) == 0 &&
-         mbedtls_mpi_read_binary(s.get(), bytes_of(signature) + kP256Size, kP256Size) == 0 &&
-         mbedtls_ecdsa_verify(curve.get(), digest.data(), digest.size(), point.get(), r.get(),
-                              s.get()) == 0;
+std::unique_ptr<SignatureKey> parse_es256_key(std::string_view x, std::string_view y) {
+  auto key = std::make_unique<MbedEs256Key>();
+  if (!key->load(x, y)) return nullptr;
+  return key;
 }
 
 }  // namespace pipit::net

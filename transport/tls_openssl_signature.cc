@@ -5,7 +5,9 @@
 #include <openssl/x509.h>
 
 #include <algorithm>
+#include <memory>
 #include <string>
+#include <utility>
 
 #include "transport/tls_openssl.h"
 #include "transport/tls_signature.h"
@@ -47,7 +49,9 @@ std::string der_number(std::string_view big_endian) {
 ossl::Ptr<EVP_PKEY> public_key(std::string_view info) {
   if (!ossl::load_library().empty()) return nullptr;
   const unsigned char* bytes = ossl::bytes_of(info);
-  return ossl::Ptr<EVP_PKEY>(lib.d2i_PUBKEY(nullptr, &bytes, static_cast<long>(info.size())));
+  ossl::Ptr<EVP_PKEY> key(lib.d2i_PUBKEY(nullptr, &bytes, static_cast<long>(info.size())));
+  lib.ERR_clear_error();
+  return key;
 }
 
 ossl::Ptr<EVP_PKEY> public_key(std::string_view algorithm, const std::string& key) {
@@ -67,12 +71,31 @@ std::string number_of_key(const EVP_PKEY* key, const char* name) {
 
 bool verify_sha256(EVP_PKEY* key, std::string_view data, std::string_view signature) {
   const ossl::Ptr<EVP_MD_CTX> hash(lib.EVP_MD_CTX_new());
-  return hash != nullptr &&
-         lib.EVP_DigestVerifyInit(hash.get(), nullptr, lib.EVP_sha256(), nullptr, key) == 1 &&
-         lib.EVP_DigestVerify(hash.get(), reinterpret_cast<const unsigned char*>(signature.data()),
-                              signature.size(), reinterpret_cast<const unsigned char*>(data.data()),
-                              data.size()) == 1;
+  const bool good =
+      hash != nullptr &&
+      lib.EVP_DigestVerifyInit(hash.get(), nullptr, lib.EVP_sha256(), nullptr, key) == 1 &&
+      lib.EVP_DigestVerify(hash.get(), ossl::bytes_of(signature), signature.size(),
+                           ossl::bytes_of(data), data.size()) == 1;
+  if (!good) lib.ERR_clear_error();
+  return good;
 }
+
+class OpenSslKey final : public SignatureKey {
+ public:
+  explicit OpenSslKey(ossl::Ptr<EVP_PKEY> key) : key_(std::move(key)) {}
+
+  bool verify(std::string_view data, std::string_view signature) override {
+    if (lib.EVP_PKEY_get_base_id(key_.get()) == EVP_PKEY_RSA)
+      return verify_sha256(key_.get(), data, signature);
+    if (signature.size() != 2 * kP256Size) return false;
+    const std::string numbers =
+        der_number(signature.substr(0, kP256Size)) + der_number(signature.substr(kP256Size));
+    return verify_sha256(key_.get(), data, der(kSequence, numbers));
+  }
+
+ private:
+  const ossl::Ptr<EVP_PKEY> key_;
+};
 
 }  // namespace
 
@@ -82,7 +105,6 @@ std::optional<RsaNumbers> parse_rsa_public_key(std::string_view encoded) {
   if (!ossl::load_library().empty()) return std::nullopt;
   ossl::Ptr<EVP_PKEY> key = public_key(encoded);
   if (key == nullptr) key = public_key(kOfRsa, std::string(encoded));
-  lib.ERR_clear_error();
   if (key == nullptr || lib.EVP_PKEY_get_base_id(key.get()) != EVP_PKEY_RSA) return std::nullopt;
   const int bits = lib.EVP_PKEY_get_bits(key.get());
   if (bits < kRsaMinBits || bits > kRsaMaxBits) return std::nullopt;
@@ -90,29 +112,20 @@ std::optional<RsaNumbers> parse_rsa_public_key(std::string_view encoded) {
                     number_of_key(key.get(), OSSL_PKEY_PARAM_RSA_E)};
 }
 
-bool verify_rs256(std::string_view modulus, std::string_view exponent, std::string_view data,
-                  std::string_view signature) {
+std::unique_ptr<SignatureKey> parse_rs256_key(std::string_view modulus, std::string_view exponent) {
   const std::string number = der_number(exponent);
-  if ((number.back() & 1) == 0 || number == der_number("\x01")) return false;
-  const ossl::Ptr<EVP_PKEY> key = public_key(kOfRsa, der(kSequence, der_number(modulus) + number));
+  if ((number.back() & 1) == 0 || number == der_number("\x01")) return nullptr;
+  ossl::Ptr<EVP_PKEY> key = public_key(kOfRsa, der(kSequence, der_number(modulus) + number));
   const int bits = key == nullptr ? 0 : lib.EVP_PKEY_get_bits(key.get());
-  const bool good =
-      bits >= kRsaMinBits && bits <= kRsaMaxBits && verify_sha256(key.get(), data, signature);
-  if (!good && ossl::load_library().empty()) lib.ERR_clear_error();
-  return good;
+  if (bits < kRsaMinBits || bits > kRsaMaxBits) return nullptr;
+  return std::make_unique<OpenSslKey>(std::move(key));
 }
 
-bool verify_es256(std::string_view x, std::string_view y, std::string_view data,
-                  std::string_view signature) {
-  if (x.size() != kP256Size || y.size() != kP256Size || signature.size() != 2 * kP256Size)
-    return false;
-  const ossl::Ptr<EVP_PKEY> key = public_key(kOfP256, std::string("\x04").append(x).append(y));
-  const bool good =
-      key != nullptr && verify_sha256(key.get(), data,
-                                      der(kSequence, der_number(signature.substr(0, kP256Size)) +
-                                                         der_number(signature.substr(kP256Size))));
-  if (!good && ossl::load_library().empty()) lib.ERR_clear_error();
-  return good;
+std::unique_ptr<SignatureKey> parse_es256_key(std::string_view x, std::string_view y) {
+  if (x.size() != kP256Size || y.size() != kP256Size) return nullptr;
+  ossl::Ptr<EVP_PKEY> key = public_key(kOfP256, std::string("\x04").append(x).append(y));
+  if (key == nullptr) return nullptr;
+  return std::make_unique<OpenSslKey>(std::move(key));
 }
 
 }  // namespace pipit::net

@@ -80,6 +80,18 @@ TEST_CASE("the signatures of the RFCs are right with their keys and with no othe
   CHECK_FALSE(verify(keys[0], data, signature));
 }
 
+TEST_CASE("a key is parsed once, and still equals the same key of a later fetch") {
+  const auto keys = parse_keys(kKeys).value();
+  const OpenIdToken signed_token = parse_token(kToken).value();
+  CHECK(has_signed(keys[0], signed_token) == net::signatures_built());
+  const auto first = keys[0].parsed;
+  CHECK((first != nullptr) == net::signatures_built());
+  CHECK_FALSE(verify(keys[0], "other data", signed_token.signature));
+  CHECK(has_signed(keys[0], signed_token) == net::signatures_built());
+  CHECK(keys[0].parsed.get() == first.get());
+  CHECK(keys == parse_keys(kKeys).value());
+}
+
 TEST_CASE("no other algorithm is taken, nor what is no token") {
   for (const char* header : {R"({"alg":"none"})", R"({"alg":"HS512"})", R"({"alg":"RS512"})",
                              R"({"alg":"rs256"})", R"({"alg":["RS256"]})", R"({"ALG":"RS256"})",

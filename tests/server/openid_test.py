@@ -166,6 +166,21 @@ def test_logins():
         equal(rest(clients[0]), ["-ERR 'User Authentication Expired'"])
 
 
+def test_new_key_with_the_same_id():
+    for old in (RSA, EC):
+        new = Key(old.algorithm, "successor")
+        new.name = old.name
+        publish_keys(old)
+        with ServerProcess(PIPIT, config=config()) as server:
+            port = server.ready().port()
+            clients = [Client(port, protocol=0, auth_token=old.token(account="guests", sub=sub)) for sub in "ab"]
+            equal([client.flush() for client in clients], [[], []])
+            publish_keys(new, ED)
+            equal(Client(port, protocol=0, auth_token=new.token(account="guests")).flush(), [])
+            equal(rest(Client(port, protocol=0, auth_token=old.token(account="guests"))), [REFUSED])
+            equal([rest(client) for client in clients], [["-ERR 'User Authentication Expired'"]] * 2)
+
+
 def test_end_of_login():
     publish_keys(ED)
     with ServerProcess(PIPIT, config=config(leeway="0s")) as server:
@@ -587,6 +602,7 @@ FETCHED = [("keys come as PEM or as a shared secret, each for its own algorithm"
 CASES = FETCHED if "fetched" in sys.argv else [
     *FETCHED,
     ("tokens let clients in as whom they name", test_logins),
+    ("a used key stops working when another one takes its id", test_new_key_with_the_same_id),
     ("a login ends when its token expires", test_end_of_login),
     ("nobody passes by an auth callout under the name of its user", test_name_of_a_callout_user),
     ("whoever guesses has to wait", test_failed_logins),

@@ -40,15 +40,20 @@ TEST_CASE("RS256 takes the signature of RFC 7515 and no other") {
       "Qe7K0GarZRmB_eSN9383LcOLn6_dO--xi12jzDwusC-"
       "eOkHWEsqtFZESc6BfI7noOPqvhJ1phCnvWh6IeYI2w9QOYEUipU"
       "TI8np6LbgGY9Fs98rqVt5AXLIhWkWywlVmtVrBp0igcN_IoypGlUPQGe77Rw");
-  CHECK(verify_rs256(n, e, data, signature));
-  CHECK_FALSE(verify_rs256(n, e, data + "x", signature));
-  CHECK_FALSE(verify_rs256(n, e, data, signature.substr(1)));
-  CHECK_FALSE(verify_rs256(n, e, data, signature + "x"));
-  CHECK_FALSE(verify_rs256(n, e, data, std::string(signature.size(), '\0')));
-  CHECK_FALSE(verify_rs256(n, "\x01", data, signature));
-  CHECK_FALSE(verify_rs256("", "", data, signature));
+  const auto key = parse_rs256_key(n, e);
+  REQUIRE(key.get() != nullptr);
+  CHECK(key->verify(data, signature));
+  CHECK_FALSE(key->verify(data + "x", signature));
+  CHECK_FALSE(key->verify(data, signature.substr(1)));
+  CHECK_FALSE(key->verify(data, signature + "x"));
+  CHECK_FALSE(key->verify(data, std::string(signature.size(), '\0')));
+  CHECK_FALSE(key->verify(data, std::string(signature.size(), '\xff')));
+  CHECK(key->verify(data, signature));  // failures leave the key usable
+  CHECK(parse_rs256_key(n, "\x01").get() == nullptr);
+  CHECK(parse_rs256_key("", "").get() == nullptr);
   // A key that is short enough to be factored proves nothing.
-  CHECK_FALSE(verify_rs256(n.substr(0, 128), e, data, signature.substr(0, 128)));
+  CHECK(parse_rs256_key(n.substr(128), e).get() == nullptr);
+  CHECK(parse_rs256_key(n.substr(0, 128), e).get() == nullptr);
 }
 
 TEST_CASE("ES256 takes the signature of RFC 7515 and no other") {
@@ -57,13 +62,16 @@ TEST_CASE("ES256 takes the signature of RFC 7515 and no other") {
                     data = "eyJhbGciOiJFUzI1NiJ9." + kClaims;
   const std::string signature = decoded(
       "DtEhU3ljbEg8L38VWAfUAqOyKAM6-Xx-F4GawxaepmXFCgfTjDxw5djxLa8ISlSApmWQxfKTUJqPP3-Kg6NU1Q");
-  CHECK(verify_es256(x, y, data, signature));
-  CHECK_FALSE(verify_es256(x, y, data + "x", signature));
-  CHECK_FALSE(verify_es256(y, x, data, signature));
-  CHECK_FALSE(verify_es256(x, y, data, std::string(64, '\0')));
-  CHECK_FALSE(verify_es256(x, y, data, signature.substr(1)));
-  CHECK_FALSE(verify_es256(std::string(32, '\0'), std::string(32, '\0'), data, signature));
-  CHECK_FALSE(verify_es256("", "", data, signature));
+  const auto key = parse_es256_key(x, y);
+  REQUIRE(key.get() != nullptr);
+  CHECK(key->verify(data, signature));
+  CHECK_FALSE(key->verify(data + "x", signature));
+  CHECK_FALSE(key->verify(data, std::string(64, '\0')));
+  CHECK_FALSE(key->verify(data, signature.substr(1)));
+  CHECK(key->verify(data, signature));  // failures leave the key usable
+  CHECK(parse_es256_key(y, x).get() == nullptr);
+  CHECK(parse_es256_key(std::string(32, '\0'), std::string(32, '\0')).get() == nullptr);
+  CHECK(parse_es256_key("", "").get() == nullptr);
 }
 
 }  // namespace tls_signature_test

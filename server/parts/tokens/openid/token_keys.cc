@@ -145,9 +145,12 @@ std::string keys_address(std::string_view json) {
 bool verify(const TokenKey& key, std::string_view data, std::string_view signature) {
   switch (key.algorithm) {
     case Algorithm::rs256:
-      return net::verify_rs256(key.first, key.second, data, signature);
     case Algorithm::es256:
-      return net::verify_es256(key.first, key.second, data, signature);
+      if (key.parsed == nullptr)
+        key.parsed = key.algorithm == Algorithm::rs256
+                         ? net::parse_rs256_key(key.first, key.second)
+                         : net::parse_es256_key(key.first, key.second);
+      return key.parsed != nullptr && key.parsed->verify(data, signature);
     case Algorithm::hs256: {
       const std::optional<net::Key256> mac = net::hmac_sha256(key.first, data);
       return mac && equal_constant_time({reinterpret_cast<const char*>(mac->data()), mac->size()},

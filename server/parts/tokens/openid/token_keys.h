@@ -1,11 +1,13 @@
 // The public keys of a provider (JWKS, RFC 7517, or PEM), and what they verify.
 #pragma once
 #include <cstdint>
+#include <memory>
 #include <string>
 #include <string_view>
 #include <vector>
 
 #include "pipit/result.h"
+#include "transport/tls_signature.h"
 
 namespace pipit::openid {
 
@@ -17,7 +19,13 @@ struct TokenKey {
   std::string id;      // "kid"; may be empty
   std::string first;   // modulus, x, or the shared secret
   std::string second;  // exponent, or y; empty for Ed25519 and HS256
-  bool operator==(const TokenKey&) const = default;
+  // For RS256 and ES256. The first verify() sets it, so a key that signs no token costs nothing.
+  mutable std::shared_ptr<net::SignatureKey> parsed;
+
+  bool operator==(const TokenKey& other) const {
+    return algorithm == other.algorithm && id == other.id && first == other.first &&
+           second == other.second;
+  }
 };
 
 inline constexpr std::string_view kEmptyKeySet =
@@ -34,7 +42,7 @@ Result<std::vector<TokenKey>> parse_pem_keys(std::string_view text);
 // The value of "jwks_uri" if `json` is the discovery document of a provider; empty if it is not.
 std::string keys_address(std::string_view json);
 
-// Slow: see transport/tls_signature.h.
+// Slow: see transport/tls_signature.h. One thread at a time for a key and its copies.
 bool verify(const TokenKey& key, std::string_view data, std::string_view signature);
 
 }  // namespace pipit::openid
