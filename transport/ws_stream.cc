@@ -87,7 +87,7 @@ class WsStream::Impl final : public StreamHandler {
   void hold_head(std::string_view bytes);
   void drop_head();
   void refuse(int status, const char* reason);
-  void open(const WsUpgrade& upgrade);
+  void open(const WsUpgrade& upgrade, std::string_view user_agent);
   void pass_on(const WsUpgrade& upgrade);
   void refuse(WsUpgrade upgrade);
   void end_handshake(const WsUpgrade& upgrade);
@@ -158,7 +158,7 @@ void WsStream::Impl::read_head(size_t n) {
   if (upgrade.accepted && http)
     pass_on(upgrade);
   else if (upgrade.accepted)
-    open(upgrade);
+    open(upgrade, head.field("User-Agent").value_or(""));
   else
     refuse(std::move(upgrade));
 }
@@ -200,10 +200,10 @@ void WsStream::Impl::refuse(int status, const char* reason) {
   refuse(std::move(upgrade));
 }
 
-void WsStream::Impl::open(const WsUpgrade& upgrade) {
+void WsStream::Impl::open(const WsUpgrade& upgrade, std::string_view user_agent) {
   state_ = State::open;
-  writer_.set_rules(
-      {upgrade.compression, upgrade.server_max_window_bits, upgrade.browser, upgrade.safari});
+  writer_.set_rules({upgrade.compression, upgrade.server_max_window_bits, upgrade.browser,
+                     upgrade.safari, WsWriter::accepts_large_messages(user_agent)});
   const Settings& settings = handshake_->settings;
   reader_.open(handler_, {settings.fast_lane, upgrade.compression, upgrade.no_masking,
                           settings.max_message, settings.untrusted_max});

@@ -11,6 +11,9 @@ namespace {
 // nats-server's figures.
 constexpr size_t kBrowserFrame = 4096;
 constexpr size_t kCompressAbove = 64;
+// Each message is an event in the page, but the page sees nothing of an incomplete one. At 2 KB a second, this size still
+// arrives within the 25 s of silence that the browser SDK allows. docs/DECISIONS.md has the measurements.
+constexpr size_t kLargeBrowserMessage = 40 * 1024;
 // Text of one compressed message, an eighth more if that is all: what the stream has to hold for a slow reader is
 // bounded.
 constexpr size_t kCompressAtOnce = 256 * 1024;
@@ -54,7 +57,16 @@ struct WsWriter::Cursor {
   }
 };
 
-size_t WsWriter::frame_limit() const { return rules_.browser ? kBrowserFrame : SIZE_MAX; }
+// On iOS these browsers use Safari's engine, and are named "CriOS/" and "FxiOS/".
+bool WsWriter::accepts_large_messages(std::string_view user_agent) {
+  return user_agent.find("Chrome/") != std::string_view::npos ||
+         user_agent.find("Firefox/") != std::string_view::npos;
+}
+
+size_t WsWriter::frame_limit() const {
+  if (!rules_.browser) return SIZE_MAX;
+  return rules_.large_messages ? kLargeBrowserMessage : kBrowserFrame;
+}
 
 size_t WsWriter::write(std::span<const iovec> parts) {
   const size_t total = size_of(parts);

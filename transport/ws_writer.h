@@ -32,7 +32,10 @@ class WsWriter {
     bool compression = false;
     int window_bits = 15;
     bool browser = false, safari = false;
+    bool large_messages = false;  // only matters for a browser
   };
+  // True for the browsers that are tested with messages above nats-server's 4 KiB.
+  static bool accepts_large_messages(std::string_view user_agent);
 
   WsWriter(ByteStream& below, WsScratch::Impl& scratch) : below_(&below), scratch_(scratch) {}
   void write_to(ByteStream& below) { below_ = &below; }

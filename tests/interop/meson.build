@@ -72,6 +72,7 @@ if node.found()
                         'saving documents': 'module_saving', 'compacting documents': 'module_compact',
                         'documents at random': 'module_random', 'reconnecting': 'module_reconnect',
                         'complete loads': 'module_loading', 'Vue and server-side rendering': 'module_rendering',
+                        'large WebSocket messages on a slow link': 'module_slow_link',
                         'dashboards': 'module_dashboards', 'notifications': 'module_notifications',
                         'gaps, refusals and renewals': 'module_outcomes'}
     test('module for pages, ' + name, node,

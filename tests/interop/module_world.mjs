@@ -22,10 +22,10 @@ const kConfig = kManual.split("\n# documents.conf\n")[1];
 // For workspaces, the manual says to insert a wildcard after the second token.
 export const kDocuments = configOf(kConfig), kWorkspaces = configOf(kConfig.replaceAll(/"doc\.[^."]+/g, "$&.*"));
 
-export async function importPackage() {
+export async function importPackage(userAgent = "Mozilla/5.0") {
   // The server writes small frames only to browsers.
   globalThis.WebSocket = class extends WebSocket {
-    constructor(url) { super(url, { headers: { "User-Agent": "Mozilla/5.0" } }); }
+    constructor(url) { super(url, { headers: { "User-Agent": userAgent } }); }
   };
   const folder = mkdtempSync(join(tmpdir(), "pipit-page-")), file = join(folder, "entries.mjs");
   writeFileSync(file, await bundleOf("module_entries.mjs", "esm"));

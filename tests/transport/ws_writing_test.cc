@@ -2,6 +2,8 @@
 // at a time; frames for browsers; control frames between frames; the last words.
 #include <doctest/doctest.h>
 
+#include <algorithm>
+
 #include "tests/transport/ws_peer.h"
 #include "transport/ws_frame.h"
 
@@ -90,9 +92,48 @@ TEST_CASE("a frame of which the socket takes a little at a time is finished firs
   }
 }
 
-TEST_CASE("a browser gets complete frames of at most 4096 bytes") {
+TEST_CASE("the User-Agent selects the message size, and no message waits to be filled") {
+  constexpr size_t kTotal = 100'000, kLarge = 40 * 1024, kSmall = 4096;
+  const struct {
+    std::string agent;
+    size_t limit;
+  } clients[] = {
+      {"Mozilla/5.0 (X11; Linux) Gecko/20100101 Firefox/128.0", kLarge},
+      {"Mozilla/5.0 (Windows NT 10.0) Chrome/120.0 Safari/537.36 Edg/120.0", kLarge},
+      {"Mozilla/5.0 (X11; Linux) HeadlessChrome/120.0 Safari/537.36", kLarge},
+      {"Mozilla/5.0 (Android 14; wv) Version/4.0 Chrome/120.0 Mobile Safari/537.36", kLarge},
+      {"Mozilla/5.0 (Macintosh) Version/17.0 Safari/605.1", kSmall},
+      {"Mozilla/5.0 (iPhone) CriOS/120.0 Mobile/15E148 Safari/604.1", kSmall},
+      {"Mozilla/5.0 (iPhone) FxiOS/128.0 Mobile/15E148 Safari/605.1", kSmall},
+      {"Mozilla/5.0", kSmall},
+      {"Program/1.0", kTotal},
+      {"Program/1.0 Chrome/120.0", kTotal}};
+  for (const auto& client : clients) {
+    CAPTURE(client.agent);
+    WsPeer peer;
+    peer.upgrade("User-Agent: " + client.agent + "\r\n");
+    Sender sender{peer, std::string(kTotal, 'a')};
+    for (size_t i = 0; i < kTotal; ++i) sender.text[i] = static_cast<char>('a' + i % 23);
+    peer.handler.when_writable = [&] { sender.go(); };
+    peer.wire->allow(5000);
+    sender.go();
+    CHECK(peer.stream->held_bytes() == 0);  // the rest of a message is not copied
+    peer.wire->allow(SIZE_MAX);
+    for (size_t at = 0; at < kTotal; at += client.limit) {
+      const auto frame = peer.take();
+      REQUIRE(frame.has_value());
+      CHECK(frame->op == kWsBinary);
+      CHECK(frame->fin);
+      REQUIRE(frame->payload.size() == std::min(client.limit, kTotal - at));
+      CHECK(frame->payload == sender.text.substr(at, client.limit));
+    }
+    CHECK(peer.wire->written().empty());
+  }
+}
+
+TEST_CASE("Safari gets complete frames of at most 4096 bytes") {
   WsPeer peer;
-  peer.upgrade("User-Agent: Mozilla/5.0 (X11; Linux) Firefox/115.0\r\n");
+  peer.upgrade("User-Agent: Mozilla/5.0 (Macintosh) Version/17.0 Safari/605.1\r\n");
   Sender sender{peer, std::string(10000, 'x')};
   peer.handler.when_writable = [&] { sender.go(); };
   peer.wire->allow(5000);  // ends inside the second frame
