@@ -143,7 +143,7 @@ void write_frames(benchmark::State& state, std::string_view fields) {
   report(state, 1, total);
 }
 BENCHMARK_CAPTURE(write_frames, one, "")->Arg(16)->Arg(1024)->Arg(16384);
-BENCHMARK_CAPTURE(write_frames, browser, "User-Agent: Mozilla/5.0\r\n")
+BENCHMARK_CAPTURE(write_frames, browser, "User-Agent: Mozilla/5.0 Chrome/120.0\r\n")
     ->Arg(16)
     ->Arg(1024)
     ->Arg(16384);

@@ -28,7 +28,7 @@ BROWSERS = 1000
 ROUNDS = 7
 BURSTS = 30  # in a round
 LIMIT = 1.2
-AGENT = "Host: localhost\r\nUser-Agent: Mozilla/5.0\r\n"
+AGENT = "Host: localhost\r\nUser-Agent: Mozilla/5.0 Chrome/120.0\r\n"
 MARK = b"~share"  # each payload has it once
 
 

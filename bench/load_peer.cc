@@ -28,8 +28,10 @@ constexpr uint64_t kFenceNs = 120'000'000'000;  // a million SUBs come before so
 constexpr std::string_view kConnect =
     "CONNECT {\"verbose\":false,\"pedantic\":false,\"lang\":\"pipit_load\",\"version\":\"1\","
     "\"protocol\":1,\"headers\":true,\"no_responders\":true,\"echo\":true}\r\nPING\r\n";
+// Servers choose the size of their WebSocket messages by the User-Agent.
 constexpr std::string_view kUpgrade =
     "GET / HTTP/1.1\r\nHost: 127.0.0.1\r\nUpgrade: websocket\r\nConnection: Upgrade\r\n"
+    "User-Agent: Mozilla/5.0 Chrome/120.0\r\n"
     "Sec-WebSocket-Key: cGlwaXQgbG9hZCBrZXkgIQ==\r\nSec-WebSocket-Version: 13\r\n";
 constexpr std::string_view kOfferDeflate =
     "Sec-WebSocket-Extensions: permessage-deflate; server_no_context_takeover; "

@@ -76,8 +76,8 @@ async function readAll() {
   const sockets = [];
   let frames = 0;
   globalThis.WebSocket = class extends WebSocket {
-    constructor(...parameters) {
-      super(...parameters);
+    constructor(url) {
+      super(url, { headers: { "User-Agent": "Mozilla/5.0 Chrome/120.0" } });
       sockets.push(this);
       this.on("message", () => { ++frames; });
     }

@@ -33,7 +33,8 @@ ROOMS, HISTORY, STORED = 100, 50, 200  # the last two for each room
 CONNECTING = 500  # pages at a time, so that the backlog of the listener does not overflow
 LIVE_PAGES, ROUNDS, BURSTS = 1000, 7, 30
 UPGRADE = (
-    b"GET / HTTP/1.1\r\nHost: localhost\r\nUser-Agent: Mozilla/5.0\r\nUpgrade: websocket\r\nConnection: Upgrade\r\n"
+    b"GET / HTTP/1.1\r\nHost: localhost\r\nUser-Agent: Mozilla/5.0 Chrome/120.0\r\n"
+    b"Upgrade: websocket\r\nConnection: Upgrade\r\n"
     b"Sec-WebSocket-Version: 13\r\nSec-WebSocket-Key: AAAAAAAAAAAAAAAAAAAAAA==\r\n\r\n"
 )
 MARK = b"~"  # each payload has it once

@@ -25,7 +25,7 @@ const kPatienceMs = 600_000, kLetters = "etaoin shrdlu cmfwyp";
 globalThis.WebSocket = class extends WebSocket {
   /** @param {string} url */
   constructor(url) {
-    super(url, { headers: { "User-Agent": "Mozilla/5.0" } });
+    super(url, { headers: { "User-Agent": "Mozilla/5.0 Chrome/120.0" } });
     this.on("upgrade", ({ socket }) => sockets.push(socket));
   }
 };
