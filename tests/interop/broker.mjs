@@ -18,7 +18,7 @@ import { within } from "./deadline.mjs";
 const binary = process.env.INTEROP_SERVER || process.env.PIPIT_SERVER ||
   fileURLToPath(new URL("../../build/release/pipit", import.meta.url));
 
-const isGenuine = /^nats-server/.test(String(spawnSync(binary, ["-v"]).stdout));
+const isBinaryGenuine = /^nats-server/.test(String(spawnSync(binary, ["-v"]).stdout));
 
 // Reserves `ports` as the local ports of connections. The kernel then gives them to no process that asks for any free port,
 // but a broker can still listen on them. Resolves with the function that releases them.
@@ -47,13 +47,13 @@ export class Broker {
   // reactors: threads of a Pipit; compression: permessage-deflate; authorization: text of that block;
   // more: text beside the blocks; webMore: text in that for WebSockets; cookies: "user" and "pass" of a page log it in; tls, websocketTls:
   // texts of such blocks; http, https: monitoring by it; jetstream: with a store that stays over restarts, or text in that block;
-  // program: what is started instead of the broker under test, with the same arguments.
+  // program: what is started instead of the broker under test, with the same arguments; isGenuine: that is nats-server.
   static async start({ reactors = 1, compression = false, authorization = "", tls = "",
                        websocketTls = "", cookies = false, http = false, https = false, jetstream = false,
-                       more = "", webMore = "", program = binary } = {}) {
+                       more = "", webMore = "", program = binary, isGenuine = isBinaryGenuine } = {}) {
     const broker = new Broker();
     broker.#options =
-      { reactors, compression, authorization, tls, websocketTls, cookies, http, https, jetstream, more, webMore, program };
+      { reactors, compression, authorization, tls, websocketTls, cookies, http, https, jetstream, more, webMore, program, isGenuine };
     try {
       await broker.#launch();
     } catch (error) {
@@ -123,7 +123,7 @@ export class Broker {
 
   #config(ports) {
     const { reactors, compression, authorization, tls, websocketTls, cookies, http, https,
-            jetstream, more, webMore } =
+            jetstream, more, webMore, isGenuine } =
       this.#options;
     return [
       `listen: "127.0.0.1:${ports.tcp}"`,
@@ -206,7 +206,7 @@ export class Broker {
       child.kill("SIGKILL");
     }
     // The genuine server reports SIGTERM as 1, Pipit as 0.
-    if (how !== 0 && !(isGenuine && how === 1)) {
+    if (how !== 0 && !(this.#options.isGenuine && how === 1)) {
       throw new Error(`${binary} ended with ${how}\n${this.#log}`);
     }
   }

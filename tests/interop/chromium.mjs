@@ -31,6 +31,8 @@ export class Chromium {
     return chromium;
   }
 
+  get pid() { return this.#child.pid; }
+
   // In a window of its own, which is the one that the other calls are about. Returns what show() takes.
   // The script `first` runs before those of the page. `behind`: in a hidden tab of the latest window instead.
   async open(url, { first, behind = false } = {}) {

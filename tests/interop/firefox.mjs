@@ -27,6 +27,8 @@ export class Firefox {
     return firefox;
   }
 
+  get pid() { return this.#child.pid; }
+
   // The script `first` runs before those of the page.
   async open(url, { first } = {}) {
     const { context } = await this.#call("browsingContext.create", { type: "window" });

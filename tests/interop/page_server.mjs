@@ -6,10 +6,10 @@ import { fileURLToPath } from "node:url";
 export class PageServer {
   #server;
 
-  // Requires: `restart` returns a promise.
-  static async start(restart) {
-    const page = fileURLToPath(new URL("page.mjs", import.meta.url));
-    const bundle = await build({ entryPoints: [page], bundle: true, write: false, format: "iife",
+  // Requires: `restart` returns a promise. The script `page` may import this folder's packages from anywhere.
+  static async start(restart, page = new URL("page.mjs", import.meta.url)) {
+    const bundle = await build({ entryPoints: [fileURLToPath(page)], bundle: true, write: false, format: "iife",
+                                 nodePaths: [fileURLToPath(new URL("node_modules", import.meta.url))],
                                  external: ["crypto", "node:crypto", "stream/web"], logLevel: "error" });
     const script = bundle.outputFiles[0].text;
     const self = new PageServer();
