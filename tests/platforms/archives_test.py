@@ -40,6 +40,7 @@ def sbom_describes_the_broker(target, program):
     sbom, code = json.loads(program.with_name(notices.SBOM).read_text()), program.read_bytes()
     equal(sbom["metadata"]["component"]["hashes"][0]["content"], hashlib.sha256(code).hexdigest())
     versions = {component["name"]: component["version"] for component in sbom["components"]}
+    equal(versions.pop("debian"), "13")
     licenses = program.with_name("licenses")
     equal(dict(re.findall(r"(?m)^    (\S+) (\S+)", (licenses / "README.txt").read_text())), versions)
     equal({path.stem for path in licenses.glob("*.txt")}, {"README", *versions})

@@ -89,7 +89,10 @@ def updates_reach_the_code_and_the_notices(mirror):
         equal((licenses / "libtea-dev.txt").read_text(), f"notice of {version}")
         check(f"libtea-dev {version}+b1 (Debian 13, source tea={version})" in (licenses / "README.txt").read_text())
         notices.write_sbom(library, "1.2.3", packages)
-        [component] = json.loads(library.with_name(notices.SBOM).read_text())["components"]
+        component, system = json.loads(library.with_name(notices.SBOM).read_text())["components"]
+        equal((system["type"], system["name"], system["version"]), ("operating-system", "debian", "13"))
+        equal({each["name"]: each["value"] for each in component["properties"]},
+              {"aquasecurity:trivy:SrcName": "tea", "aquasecurity:trivy:SrcVersion": version})
         equal(component["version"], f"{version}+b1")
         equal(component["purl"], f"pkg:deb/debian/libtea-dev@{in_url}%2Bb1?arch=amd64&distro=debian-13&upstream=tea%40{in_url}")
     library.write_text("up to date")

@@ -7,10 +7,13 @@ from collections.abc import Sequence
 from pathlib import Path
 from urllib.parse import quote, urlencode
 
-from server.package.dist.debian_archive import Package
+from server.package.dist.debian_archive import RELEASE, Package
 
 SBOM = "sbom.cdx.json"
 COMMON_LICENSES = Path("/usr/share/common-licenses")
+# Scanners choose their advisories by this component, and accept only one. The runtime of pipit.exe may come from another
+# Debian release, which only its package URLs name.
+DISTRIBUTION = {"type": "operating-system", "bom-ref": "os:debian", "name": "debian", "version": RELEASE}
 NOTICE = """Pipit is licensed under Apache-2.0 (../LICENSE). The program also contains code from these Debian packages,
 including Debian's patches. The files in this folder have their copyright notices and licences.
 
@@ -37,10 +40,19 @@ def write_licenses(folder: Path, packages: Sequence[Package], readme: str = NOTI
 
 
 def package_url(package: Package) -> str:
-    """Vulnerability scanners find Debian's advisories by the qualifiers `distro` and `upstream`."""
+    """Scanners such as Grype find Debian's advisories by the qualifiers `distro` and `upstream`."""
     qualifiers = {"arch": package.architecture, "distro": f"debian-{package.release}",
                   "upstream": f"{package.source}@{package.source_version}"}
     return f"pkg:deb/debian/{quote(package.name)}@{quote(package.version, safe=':')}?{urlencode(qualifiers, safe=':')}"
+
+
+def library_component(package: Package) -> dict[str, object]:
+    """Trivy ignores `upstream`, and reads the source package from its own properties."""
+    return {"type": "library", "bom-ref": package.name, "supplier": {"name": "Debian"}, "name": package.name,
+            "version": package.version, "purl": package_url(package),
+            "externalReferences": [{"type": "license", "url": f"licenses/{package.name}.txt"}],
+            "properties": [{"name": "aquasecurity:trivy:SrcName", "value": package.source},
+                           {"name": "aquasecurity:trivy:SrcVersion", "value": package.source_version}]}
 
 
 def write_sbom(program: Path, version: str, packages: Sequence[Package]) -> None:
@@ -51,10 +63,7 @@ def write_sbom(program: Path, version: str, packages: Sequence[Package]) -> None
             "type": "application", "bom-ref": "pipit", "name": "pipit", "version": version,
             "licenses": [{"license": {"id": "Apache-2.0"}}],
             "hashes": [{"alg": "SHA-256", "content": hashlib.sha256(program.read_bytes()).hexdigest()}]}},
-        "components": [{"type": "library", "bom-ref": package.name, "supplier": {"name": "Debian"}, "name": package.name,
-                        "version": package.version, "purl": package_url(package),
-                        "externalReferences": [{"type": "license", "url": f"licenses/{package.name}.txt"}]}
-                       for package in packages],
+        "components": [*map(library_component, packages), DISTRIBUTION],
         "dependencies": [{"ref": "pipit", "dependsOn": [package.name for package in packages]}],
     }
     program.with_name(SBOM).write_text(json.dumps(document, indent=1) + "\n")
