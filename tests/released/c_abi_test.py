@@ -16,6 +16,7 @@ from tests.support.server_process import tap
 
 HERE = Path(__file__).resolve().parent
 RELEASED, CURRENT = HERE / "c-abi", HERE.parents[1] / "server/include"
+SONAME = "libpipit-c.so.1"
 BREAKS = {"a reordered field": ("pipit_str key, value;", "pipit_str value, key;"),
           "a renumbered enum value": ("PIPIT_TIMEOUT = 11", "PIPIT_TIMEOUT = 15"),
           "a removed function": ("PIPIT_API uint32_t pipit_abi(void);", "")}
@@ -45,14 +46,19 @@ def version_nodes(root):
     return {name: set(re.findall(r"pipit_\w+", body)) for name, body in nodes}
 
 
+def write_stub(headers: Path, folder: str) -> None:
+    """Writes stub.c, with an empty body for each function."""
+    # The interface passes enums as int, so each needs a function that makes it visible.
+    enums = re.findall(r"^enum (\w+)", declarations(headers), re.MULTILINE)
+    functions = prototypes(headers) + [f"void use_{each}(enum {each} value)" for each in enums]
+    Path(folder, "stub.c").write_text("#include <pipit/pipit.h>\n" + "".join(f"{f} {{}}\n" for f in functions))
+
+
 def abi_changes(root):
     """Compares stubs, because the library has no debug information. Returns abidiff's report, or "" if compatible."""
     with tempfile.TemporaryDirectory() as folder:
         for name, headers in (("old", RELEASED), ("new", root)):
-            # The interface passes enums as int, so each needs a function that makes it visible.
-            enums = re.findall(r"^enum (\w+)", declarations(headers), re.MULTILINE)
-            functions = prototypes(headers) + [f"void use_{each}(enum {each} value)" for each in enums]
-            Path(folder, "stub.c").write_text("#include <pipit/pipit.h>\n" + "".join(f"{f} {{}}\n" for f in functions))
+            write_stub(headers, folder)
             run("cc", "-g", "-w", "-shared", "-fPIC", "-I", headers, "stub.c", "-o", f"{name}.so", cwd=folder)
         done = subprocess.run(["abidiff", "--no-added-syms", "old.so", "new.so"], cwd=folder, capture_output=True,
                               text=True, check=False)
@@ -85,12 +91,17 @@ def exports_agree(library):
                 if " A PIPIT_" not in line}
     expected = {f"{function}@@{name}" for name, functions in nodes.items() for function in functions}
     assert exported == expected, f"the library and exports_c.map differ in {exported ^ expected}"
-    assert "soname: [libpipit-c.so.1]" in run("readelf", "-d", library)
+    assert f"soname: [{SONAME}]" in run("readelf", "-d", library)
 
 
 def runs(program, library):
+    """The linker sees only a stub with the released soname and symbol versions. The loader then finds `library`."""
     with tempfile.TemporaryDirectory() as folder:
-        run("cc", "-std=c11", "-pthread", "-I", RELEASED, program, library, f"-Wl,-rpath,{library.parent}", cwd=folder)
+        write_stub(RELEASED, folder)
+        run("cc", "-w", "-shared", "-fPIC", "-I", RELEASED, "stub.c", "-o", "released.so", f"-Wl,-soname,{SONAME}",
+            f"-Wl,--version-script={RELEASED / 'exports_c.map'}", cwd=folder)
+        run("cc", "-std=c11", "-pthread", "-I", RELEASED, program, "released.so", f"-Wl,-z,now,-rpath,{library.parent}",
+            cwd=folder)
         run("./a.out", cwd=folder)
 
 
@@ -110,7 +121,7 @@ def main():
     tap([("the headers are compatible with the released ones", is_compatible),
          *((f"the comparison detects {name}", partial(detects, *edit)) for name, edit in BREAKS.items()),
          ("headers, version script and library agree", partial(exports_agree, library)),
-         *((f"{program.name} runs when built with the released headers", partial(runs, program, library))
+         *((f"{program.name} runs when built for the released library", partial(runs, program, library))
            for program in sorted(HERE.glob("api*.c")))])
 
 
