@@ -139,6 +139,7 @@ def overwrite_log(server: ServerProcess, megabytes: int) -> None:
             ask(client, "log", b"line " * 21_000)
 
 
-def check_files(folder: Path) -> None:
-    done = subprocess.run([PIPIT, "check", folder / "store"], capture_output=True, text=True, timeout=PATIENCE_S, check=False)
+def check_files(folder: Path, *flags: str) -> None:
+    done = subprocess.run([PIPIT, "check", folder / "store", *flags], capture_output=True, text=True, timeout=PATIENCE_S,
+                          check=False)
     check(done.returncode == 0, done.stdout, done.stderr)
