@@ -17,8 +17,13 @@ foreach name, what : {
     'publishers': 'publishers',
     'store': 'the file store',
     'turns': 'consumers take turns',
-    'year': 'a year of churn',
   }
   test('memory, ' + what, python, args: [files(name + '_test.py'), pipit], env: python_env,
     suite: 'torture', protocol: 'tap', timeout: 200)
 endforeach
+if cxx.has_function('__libc_malloc')
+  heap_probe = shared_module('heap_probe', 'heap_probe.c', name_prefix: '', dependencies: threads,
+    override_options: ['c_std=gnu11'])
+  test('memory, a year of churn', python, args: [files('year_test.py'), pipit], env: python_env,
+    depends: heap_probe, suite: 'torture', protocol: 'tap', timeout: 200)
+endif

@@ -1,11 +1,14 @@
 #!/usr/bin/env python3
 """A simulated year of a server that nobody visits. Reports in TAP.
 
-year_test.py PIPIT [--full] [--days DAYS] [--crowd NUMBER] [--only KIND ...]
+year_test.py PIPIT [--full] [--days DAYS] [--crowd NUMBER] [--only KIND ...] [--leak BYTES]
 
 Each day brings accounts, users, pages, MQTT sessions, streams, consumers and leaf links with names that never come again,
 and removes those of the day before. The server is killed or stopped only in the first half. In the second half its memory,
-open files and disk level off. When everything is deleted, its ledger is within 1 MB of its start, caches aside.
+open files and disk level off. When everything is deleted, its allocated bytes and its ledger are within 1 MB of the start.
+
+With --full, the same process runs for a second year. It must return to the start again, and its resident memory must not grow.
+Resident memory cannot return to the start, because glibc keeps partly used pages and a cache for each thread.
 """
 
 import argparse
@@ -13,10 +16,14 @@ import json
 import os
 import signal
 import subprocess
+from collections.abc import Iterable
 from contextlib import ExitStack, closing, suppress
+from functools import partial
+from statistics import median_low
 
+from tests.memory.heap_probe import HeapProbe
 from tests.memory.jetstream_scenarios import api, create_consumer, create_stream, publish_many
-from tests.memory.weighing import MB
+from tests.memory.weighing import MB, anonymous_bytes
 from tests.mqtt.device import Device
 from tests.support.nats_client import NatsClient, header_block
 from tests.support.server_process import ServerProcess, WebSocket, attempts, check, equal, tap, wait_until
@@ -24,14 +31,17 @@ from tests.support.server_process import ServerProcess, WebSocket, attempts, che
 KINDS = ("accounts", "pages", "sessions", "streams", "links")
 PARSER = argparse.ArgumentParser()
 PARSER.add_argument("pipit")
-PARSER.add_argument("--full", action="store_true", help="365 days in place of 24")
-PARSER.add_argument("--days", type=int)
+PARSER.add_argument("--full", action="store_true", help="two years of 365 days instead of one of 24")
+PARSER.add_argument("--days", type=int, help="the length of a year")
 PARSER.add_argument("--crowd", type=int, default=40, help="users, pages and sessions of a day")
 PARSER.add_argument("--only", nargs="+", choices=KINDS, default=KINDS, help="to find out what keeps memory")
+PARSER.add_argument("--leak", type=int, default=0, help="bytes to leak each day, to check the test itself")
 ARGS = PARSER.parse_args()
 DAYS = ARGS.days or (365 if ARGS.full else 24)
 DISK_LIMIT = 16 * MB
 HOME = {"user": "home", "pass": "secret"}
+EMPTY_MARGINS = {"allocated": MB, "reported": MB, "files": 24, "disk": DISK_LIMIT // 2}  # above the start
+Figures = dict[str, int]
 
 
 def config(day=None):
@@ -171,7 +181,8 @@ def links(server, home, day):
         equal(client.next().data, b"down")
 
 
-def live(server, days):
+def live(server: ServerProcess, heap: HeapProbe, days: Iterable[int], resident: list[int]) -> None:
+    """Appends the resident bytes at the end of each day to `resident`."""
     with NatsClient(server.port(), **HOME) as home:
         for name, subject, most in (("CHAT", "chat.>", MB // 8), ("RING", "RING.>", MB)):
             answer = api(home, f"STREAM.CREATE.{name}", {"name": name, "subjects": [subject], "max_bytes": most})
@@ -182,6 +193,8 @@ def live(server, days):
             for kind in ARGS.only:
                 globals()[kind](server, home, day)
             server.forget_log()
+            heap.leak(ARGS.leak)
+            resident.append(anonymous_bytes(server.pid))
 
 
 def ledger(server):
@@ -190,43 +203,85 @@ def ledger(server):
     return {kind: size for kind, size in held.items() if kind not in ("store_caches", "buffers")}
 
 
-def figures(server):
+def figures(server: ServerProcess, heap: HeapProbe) -> Figures:
+    """`memory` includes the heap's holes, which the ledger lists as "other". `reported` omits them."""
     disk = 0
     for file in (server.folder / "store").rglob("*"):
         with suppress(FileNotFoundError):
             disk += file.stat().st_blocks * 512
-    return {"memory": sum(ledger(server).values()), "files": len(os.listdir(f"/proc/{server.pid}/fd")), "disk": disk}
+    held = ledger(server)
+    return {"allocated": heap.allocated_bytes(), "memory": sum(held.values()), "reported": sum(held.values()) - held["other"],
+            "files": len(os.listdir(f"/proc/{server.pid}/fd")), "disk": disk}
 
 
-def await_within(server, before, margins):
+def exceeded(now: Figures, before: Figures, margins: Figures) -> list[str]:
+    return [name for name, margin in margins.items() if now[name] > before[name] + margin]
+
+
+def await_within(server: ServerProcess, heap: HeapProbe, before: Figures, margins: Figures) -> None:
     for _ in attempts():
-        now = figures(server)
-        if all(now[name] <= before[name] + margin for name, margin in margins.items()):
+        now = figures(server, heap)
+        if not (grown := exceeded(now, before, margins)):
             print(f"# {now}", flush=True)
             return
-    raise AssertionError(f"{now} after {before}; the ledger has {ledger(server)}")
+    raise AssertionError(f"too much growth of {grown}: {now} after {before}; the ledger has {ledger(server)}")
 
 
-def year():
+def delete_everything(server: ServerProcess) -> None:
+    with NatsClient(server.port(), **HOME) as home:
+        delete_streams(home, ("S", "CHAT", "RING"))
+    reload(server)
+
+
+def first_year(server: ServerProcess, heap: HeapProbe, start: Figures, resident: list[int]) -> None:
     eighths = [range(DAYS * n // 8, DAYS * (n + 1) // 8) for n in range(8)]
-    with ServerProcess(ARGS.pipit, config()).ready() as server:
-        start = figures(server)
+    for days, how in zip(eighths, (signal.SIGKILL, signal.SIGINT) * 2, strict=False):
+        live(server, heap, days, resident)
+        server.stop(how)
+        server.launch()
+        server.ready()
+    live(server, heap, [*eighths[4], *eighths[5]], resident)
+    autumn = figures(server, heap)
+    print(f"# {autumn} after three quarters", flush=True)
+    for days in eighths[6:]:
+        live(server, heap, days, resident)
+        await_within(server, heap, autumn, {"memory": 2 * MB, "files": 16, "disk": DISK_LIMIT // 4})
+    delete_everything(server)
+    # A short year leaves few holes, so it also shows that the server returns free pages to the system.
+    await_within(server, heap, start, EMPTY_MARGINS if ARGS.full else EMPTY_MARGINS | {"memory": MB})
+
+
+def second_year(server: ServerProcess, heap: HeapProbe, start: Figures, resident: list[int]) -> None:
+    live(server, heap, range(DAYS, 2 * DAYS), resident)
+    delete_everything(server)
+    await_within(server, heap, start, EMPTY_MARGINS)
+
+
+def resident_memory_levels_off(resident: list[int]) -> None:
+    """Compares the last quarters of both years by their medians, because the server trims its heap only at intervals."""
+    equal(len(resident), 2 * DAYS)
+    quarters = [median_low(resident[DAYS * n // 4:DAYS * (n + 1) // 4]) for n in range(8)]
+    print(f"# resident KB by quarter: {[size // 1024 for size in quarters]}", flush=True)
+    growth = quarters[7] - quarters[3]
+    check(growth <= MB, f"resident memory grew by {growth // 1024} KB in the second year")
+
+
+def a_leak_is_detected(server: ServerProcess, heap: HeapProbe, start: Figures) -> None:
+    heap.leak(MB)
+    now = figures(server, heap)
+    check("allocated" in exceeded(now, start, EMPTY_MARGINS), now, "after", start)
+
+
+def main() -> None:
+    with closing(HeapProbe(ARGS.pipit)) as heap, ServerProcess(ARGS.pipit, config(), **heap.popen) as server:
+        start = figures(server.ready(), heap)
         print(f"# {start} at the start", flush=True)
-        for days, how in zip(eighths, (signal.SIGKILL, signal.SIGINT) * 2, strict=False):
-            live(server, days)
-            server.stop(how)
-            server.launch()
-            server.ready()
-        live(server, [*eighths[4], *eighths[5]])
-        autumn = figures(server)
-        print(f"# {autumn} after three quarters", flush=True)
-        for days in eighths[6:]:
-            live(server, days)
-            await_within(server, autumn, {"memory": 2 * MB, "files": 16, "disk": DISK_LIMIT // 4})
-        with NatsClient(server.port(), **HOME) as home:
-            delete_streams(home, ("S", "CHAT", "RING"))
-        reload(server)
-        await_within(server, start, {"memory": MB, "files": 24, "disk": DISK_LIMIT // 2})
+        resident: list[int] = []
+        cases = [(f"{DAYS} days of churn leave nothing behind", partial(first_year, server, heap, start, resident))]
+        if ARGS.full:
+            cases += [("a second year leaves nothing behind", partial(second_year, server, heap, start, resident)),
+                      ("resident memory stops growing", partial(resident_memory_levels_off, resident))]
+        tap([*cases, ("a planted leak exceeds the margin", partial(a_leak_is_detected, server, heap, start))])
 
 
-tap([(f"{DAYS} days of churn leave nothing behind", year)])
+main()

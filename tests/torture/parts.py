@@ -9,6 +9,7 @@ import sys
 from dataclasses import dataclass, field
 from pathlib import Path
 
+from tests.memory import heap_probe
 from tests.support.seeds import choose_seed
 from tests.tidy.run_tests import TIMEOUT_FACTOR
 from tests.tidy.tiers import Entry, introspect
@@ -50,6 +51,7 @@ def swarm(first_seed: int, count: int) -> Run:
 
 def memory_parts() -> dict[str, list[Run]]:
     runs = {path.stem: script(path, "--full") for path in sorted(TESTS.glob("memory/*_test.py"))}
+    runs["year_test"].targets += (heap_probe.LIBRARY,)
     # The two longest programs get a part each.
     store, all_at_once = runs.pop("store_test"), runs.pop("all_at_once_test")
     return {"memory-1": list(runs.values()), "memory-2": [all_at_once], "memory-3": [store]}
