@@ -120,6 +120,10 @@ class FakeJetStream final : public InternalEndpoint {
   static constexpr std::string_view kStored = R"({"stream":"s","seq":9})";
   static constexpr std::string_view kFull =
       R"({"error":{"code":503,"err_code":10077,"description":"maximum bytes exceeded"}})";
+  static constexpr std::string_view kReadOnly =
+      R"({"error":{"code":503,"err_code":10077,"description":"read-only file system"}})";
+  static constexpr std::string_view kTooLarge =
+      R"({"error":{"code":400,"err_code":10054,"description":"message size exceeds maximum allowed"}})";
 
   using InternalEndpoint::InternalEndpoint;
   void listen() {

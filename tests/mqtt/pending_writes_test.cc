@@ -2,7 +2,9 @@
 
 #include <doctest/doctest.h>
 
+#include <cstddef>
 #include <cstdint>
+#include <string_view>
 
 #include "server/parts/mqtt/message_headers.h"
 #include "tests/mqtt/fake_device.h"
@@ -78,6 +80,35 @@ TEST_CASE("mqtt pending writes: for version 3 they are repeated, and another ans
   CHECK(rig.device.events() == Lines{"passes"});
   rig.answer(1);
   CHECK(rig.device.events() == Lines{"PUBACK 1"});
+}
+
+TEST_CASE("mqtt pending writes: version 3 is disconnected after a minute of failed writes") {
+  for (const std::string_view error : {FakeJetStream::kFull, FakeJetStream::kReadOnly}) {
+    WritesRig rig(Device::Version::v311);
+    rig.store(1);
+    for (size_t second = 0; second < rig.jetstream.requests.size(); ++second) {
+      REQUIRE(second < 70);
+      rig.answer(second, error);
+      CHECK(rig.device.events().empty());
+      CHECK_FALSE(rig.device.pauses().any());
+      rig.pass_a_second();
+    }
+    CHECK(rig.jetstream.requests.size() > 60);
+    CHECK(rig.device.events() == Lines{"fail 151"});
+  }
+}
+
+TEST_CASE("mqtt pending writes: version 3 gets PUBACK for a message that can never be stored") {
+  WritesRig rig(Device::Version::v311);
+  const Incidents& incidents = rig.device.reactor().broker().incidents;
+  rig.store(1);
+  rig.answer(0, FakeJetStream::kTooLarge);
+  CHECK(rig.device.events() == Lines{"PUBACK 1"});
+  rig.pass_a_second();
+  CHECK(incidents.failures().size() == 1);
+  for (int second = 0; second < 601; ++second) rig.pass_a_second();
+  CHECK(incidents.failures().empty());
+  CHECK(rig.device.events().empty());
 }
 
 TEST_CASE("mqtt pending writes: too many pause the client until half of them are stored") {

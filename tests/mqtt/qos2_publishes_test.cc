@@ -116,6 +116,18 @@ TEST_CASE("mqtt qos 2: with a stored session, each answer waits for the disk") {
   }
 }
 
+TEST_CASE("mqtt qos 2: for version 3 a message that can never be stored is completed") {
+  Qos2Rig rig(true, Device::Version::v311);
+  rig.receive(7, "on");
+  rig.answer(0, FakeJetStream::kReadOnly);
+  rig.pass_a_second();
+  CHECK(rig.device.events().empty());
+  rig.answer(1, FakeJetStream::kTooLarge);
+  rig.release(7);
+  rig.answer(2, FakeJetStream::kTooLarge);
+  CHECK(rig.device.events() == Lines{"PUBREC 7", "route on", "PUBCOMP 7"});
+}
+
 TEST_CASE("mqtt qos 2: for version 3 a full store delays PUBREC") {
   Qos2Rig rig(true, Device::Version::v311);
   rig.receive(7, "on");

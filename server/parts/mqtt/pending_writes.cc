@@ -39,14 +39,28 @@ void PendingWrites::store(const Publication& routed, std::vector<Share>&& shares
     return;
   }
   // Only MQTT 5 can report a failure in PUBACK, so retry for older clients.
-  publish->insists = packet_id != 0 && device_.version() != Version::v5;
+  publish->insists = publish->is_resent = packet_id != 0 && device_.version() != Version::v5;
   publish->done = device_.while_open(
-      [this, packet_id, units = count_unstored(routed.message)](const Result<void>& result) {
+      [this, packet_id, units = count_unstored(routed.message),
+       received_ns = device_.endpoint().reactor().now_ns()](const Result<void>& result) {
         count_stored(units, result);
-        if (packet_id != 0 && (result.ok() || device_.version() == Version::v5))
+        if (packet_id == 0) return;
+        if (result.ok() || device_.version() == Version::v5)
           device_.acknowledge(Packet::puback, packet_id, reason_of_write(result));
+        else if (!std::exchange(will_disconnect_, true))
+          disconnect_at(received_ns + Records::kRetryS * kNsPerSecond);
       });
   device_.mqtt_account().records().store(device_.api(), publish);
+}
+
+// The retries end early if memory is short. A disconnect at that time would only bring the message back at once.
+void PendingWrites::disconnect_at(int64_t due_ns) {
+  device_.api().in_a_second(device_.while_open([this, due_ns] {
+    if (device_.endpoint().reactor().now_ns() < due_ns) return disconnect_at(due_ns);
+    device_.fail(Reason::quota_exceeded,
+                 "a message with QoS 1 could not be stored; the client has to resend it",
+                 proto::CloseReason::kicked);
+  }));
 }
 
 std::shared_ptr<StoredPublish> PendingWrites::to_store(const Publication& routed,

@@ -52,6 +52,7 @@ class PendingWrites {
   void retire_sender();
 
   // Stores what has to be stored of a routed message with QoS 0 or 1, and then sends PUBACK if it has QoS 1.
+  // MQTT 3 has no negative PUBACK: if the write keeps failing, the client is disconnected, so that it resends the message.
   void store(const Publication& routed, std::vector<Share>&& shares, uint16_t packet_id);
   // The write for a routed message, which the caller passes to Records::store(). Null: nothing of the message is to be stored,
   // and no PUBACK is due before its own.
@@ -70,6 +71,7 @@ class PendingWrites {
 
  private:
   void add_sender();
+  void disconnect_at(int64_t due_ns);
   // The latest message with QoS 1, if its PUBACK is still due.
   std::shared_ptr<StoredPublish> unanswered() const;
   void answer_if_retrying(const std::shared_ptr<std::string>& answer);
@@ -79,6 +81,7 @@ class PendingWrites {
   std::weak_ptr<StoredPublish> last_stored_;  // the latest QoS 1 write, while writes are pending
   Sender sender_ = kNoSender;                 // assigned at the first publish
   uint32_t units_ = 0;                        // total of the pending writes
+  bool will_disconnect_ = false;
 };
 
 }  // namespace pipit::mqtt

@@ -121,10 +121,17 @@ void Qos2Publishes::save(uint16_t packet_id) {
         writes_.count_stored(units, result);
         on_saved(packet_id, result);
       });
-  const auto saved = [open, packet_id, answer](const Result<void>& result, uint64_t seq) {
+  const auto saved = [open, packet_id, answer, is_v5 = device_.version() == Version::v5,
+                      &dropped = device_.mqtt_account().records().dropped()](Result<void> result,
+                                                                             uint64_t seq) {
     ReceivedPublish& publish = open->session().make_unfinished().received[packet_id];
-    publish.is_stored = result.ok();
     publish.stored_seq = result.ok() ? seq : 0;
+    // The client would resend it forever, so it waits for its PUBREL in memory.
+    if (!is_v5 && is_unacceptable(result, publish.held.message)) {
+      dropped.add(publish.held.message.subject, result.error());
+      result = {};
+    }
+    publish.is_stored = result.ok();
     answer(result);
     open->end_write();
   };
@@ -136,9 +143,8 @@ void Qos2Publishes::save(uint16_t packet_id) {
 
 void Qos2Publishes::on_saved(uint16_t packet_id, const Result<void>& result) {
   const bool is_v5 = device_.version() == Version::v5;
-  const bool insists = is_v5 ? awaits_stream(device_.api(), result) : is_retriable(result);
-  if (result.ok() || (is_v5 && !insists))
-    device_.acknowledge(Packet::pubrec, packet_id, reason_of_write(result));
+  const bool insists = is_v5 ? awaits_stream(device_.api(), result) : !result.ok();
+  if (!insists) device_.acknowledge(Packet::pubrec, packet_id, reason_of_write(result));
   if (insists)
     device_.api().in_a_second(
         device_.while_open([this, packet_id] { save_with_session(packet_id, /*pauses=*/false); }));
@@ -201,6 +207,7 @@ void Qos2Publishes::store(uint16_t packet_id) {
   if (publish == nullptr) publish = std::make_shared<StoredPublish>();
   if (known.is_queued) publish->to_queues = false;
   if (known.is_in_outbox) publish->to_outbox = false;
+  publish->is_resent = true;
   publish->received_seq = known.stored_seq;
   if (!is_released && known.stored_seq != 0)
     publish->received_subject = Records::received_subject(client.details().name, packet_id);

@@ -374,6 +374,10 @@ void Records::retained_done(JsApiClient& api, const std::shared_ptr<StoredPublis
 void Records::part_done(JsApiClient& api, const std::shared_ptr<StoredPublish>& publish, bool& part,
                         const Result<void>& result) {
   part = !result.ok();
+  if (part && publish->is_resent && is_unacceptable(result, publish->held.message)) {
+    dropped_.add(publish->subject, result.error());
+    part = false;
+  }
   if (part) publish->result = result;
   // Retained messages are refused before the store is full, so no queue is shortened for them.
   if (part && &part != &publish->to_retained) note(result);
@@ -404,6 +408,11 @@ void Records::mark_published(JsApiClient& api, const std::shared_ptr<StoredPubli
             });
 }
 
+bool Records::wants_retry(const JsApiClient& api, const StoredPublish& publish) const {
+  if (publish.is_resent) return true;
+  return publish.insists ? is_retriable(publish.result) : awaits_stream(api, publish.result);
+}
+
 // Counts a message that has to wait for another attempt. False: `memory_limit` leaves no room for it. Its publisher is not
 // paused instead, because a full store gets room only if clients can acknowledge.
 bool Records::may_keep(JsApiClient& api, const std::shared_ptr<StoredPublish>& publish) {
@@ -423,12 +432,12 @@ bool Records::may_keep(JsApiClient& api, const std::shared_ptr<StoredPublish>& p
 
 // May be called inside a delivery.
 void Records::end_attempt(JsApiClient& api, const std::shared_ptr<StoredPublish>& publish) {
-  constexpr int kMostAttempts = 60;  // one a second
+  // One a second, but the first retry may follow at once.
+  constexpr int kMostAttempts = kRetryS + 2;
   // Do this after an error too: a full store regains space only if queues can delete messages.
   if (publish->received_seq != 0) handovers_.end(publish->handover);
-  if (publish->result.ok() ||
-      !(publish->insists ? is_retriable(publish->result) : awaits_stream(api, publish->result)) ||
-      ++publish->attempts >= kMostAttempts || !may_keep(api, publish)) {
+  if (publish->result.ok() || !wants_retry(api, *publish) || ++publish->attempts >= kMostAttempts ||
+      !may_keep(api, publish)) {
     // Release the buffer, because the preceding message may be retried for a minute.
     if (publish->has_to_wait) api.later([publish] { publish->held = {}; });
     return answer_in_turn(publish);

@@ -25,6 +25,7 @@
 #include "server/broker/mqtt_subjects.h"
 #include "server/buffers/memory/ledger.h"
 #include "server/client/js_api/js_api_client.h"
+#include "server/parts/mqtt/dropped_publishes.h"
 #include "server/parts/mqtt/handovers.h"
 #include "server/parts/mqtt/queues/queues.h"
 #include "server/parts/mqtt/retained/retained.h"
@@ -53,6 +54,9 @@ struct StoredPublish {
   std::string received_subject;
   // Retry while the store is full, because the publisher cannot receive an error.
   bool insists = false;
+  // The publisher resends until it is acknowledged. So a copy that can never be stored counts as written, and every other
+  // error is retried.
+  bool is_resent = false;
   std::function<bool()> gives_up;  // returns true to cancel a retry; may be null
   // Null: nobody waits. It may be called inside a delivery, or before store() returns.
   std::function<void(const Result<void>& result)> done;
@@ -74,6 +78,8 @@ struct StoredPublish {
 class Records {
  public:
   using Done = JsApiClient::Done;
+  // How long a failed write is retried, and how long its publisher stays connected without an answer.
+  static constexpr int kRetryS = 60;
   static constexpr std::string_view kRetained = kMqttRetained, kReceived = "$MQTT.qos2.in.";
   // Subject tokens of the other records in $MQTT_sess. The subjects of session records end with a
   // hash.
@@ -105,6 +111,7 @@ class Records {
   // [that reactor] The subjects of the account's own streams.
   StreamSubjects& stream_subjects(size_t reactor) { return stream_subjects_[reactor]; }
   void store(JsApiClient& api, const std::shared_ptr<StoredPublish>& publish);
+  DroppedPublishes& dropped() { return dropped_; }
   // Until resume(), store() on this reactor only collects its messages, in their order. Publishers get no acknowledgement.
   void pause(const JsApiClient& api);
   void resume(JsApiClient& api);
@@ -158,12 +165,14 @@ class Records {
                  const Result<void>& result);
   void parts_done(JsApiClient& api, const std::shared_ptr<StoredPublish>& publish);
   void mark_published(JsApiClient& api, const std::shared_ptr<StoredPublish>& publish);
+  bool wants_retry(const JsApiClient& api, const StoredPublish& publish) const;
   bool may_keep(JsApiClient& api, const std::shared_ptr<StoredPublish>& publish);
   void end_attempt(JsApiClient& api, const std::shared_ptr<StoredPublish>& publish);
 
   Retained& retained_;
   RetainedWrites retained_writes_;
   Handovers handovers_;
+  DroppedPublishes dropped_;
   using Publishes = std::vector<std::shared_ptr<StoredPublish>>;
   std::vector<std::optional<Publishes>> paused_;  // by reactor
   std::vector<StreamSubjects> stream_subjects_;   // by reactor

@@ -5,6 +5,7 @@
 
 #include "pipit_config.h"
 #include "protocol/jetstream/ack_subject.h"
+#include "protocol/jetstream/api_errors.h"
 #include "protocol/subject.h"
 #include "server/broker/broker.h"
 #include "server/broker/reactor.h"
@@ -36,6 +37,15 @@ bool stream_exists(const Broker& broker, std::string_view account, std::string_v
 
 bool is_retriable(const Result<void>& result) {
   return may_pass(result) || cause_of(result) == js::Cause::disk_error;
+}
+
+bool is_unacceptable(const Result<void>& result, const proto::Message& message) {
+  // The store allows 65,535 bytes, which include the prefix of a copy.
+  constexpr size_t kLongSubject = 65'000;
+  if (result.error().api_error == 0 || is_retriable(result)) return false;
+  const js::JsErr error{result.error().api_error};
+  if (error != js::JsErr::store_failed) return error != js::JsErr::sealed;
+  return cause_of(result) == js::Cause::other && message.subject.size() > kLongSubject;
 }
 
 bool awaits_stream(const JsApiClient& api, const Result<void>& result) {

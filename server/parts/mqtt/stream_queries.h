@@ -38,6 +38,8 @@ bool stream_exists(const Broker& broker, std::string_view account, std::string_v
 bool awaits_stream(const JsApiClient& api, const Result<void>& result);
 // True if a write has failed, and a retry may succeed: the store was full or busy, or the disk has reported an error.
 bool is_retriable(const Result<void>& result);
+// True if a stream has rejected `message` for its size or its headers, and not for the state of the stream or the store.
+bool is_unacceptable(const Result<void>& result, const proto::Message& message);
 // The names of the consumers of $MQTT_msgs, sorted.
 std::vector<std::string> queue_names(const Broker& broker, const Account& account);
 // Whether this consumer is stored with the filter for all messages.

@@ -115,13 +115,17 @@ void AccountStorage::allow_another_move() {
 void AccountStorage::tend() {
   // Deleting another stream can make room. A failed move is repeated only after a change, because it disconnects clients.
   constexpr int kRetryS = 30;
+  realm_.records().dropped().tend(broker_, realm_.account(), broker_.reactors[0]->now_ns());
   if (is_loading()) return;
   if (state_ == Loaded::refused && ++seconds_since_attempt_ >= kRetryS) allow_another_move();
   report_health();
   follow_account([] {});
 }
 
-void AccountStorage::end() { finish({}); }
+void AccountStorage::end() {
+  realm_.records().dropped().end(broker_, realm_.account());
+  finish({});
+}
 
 void AccountStorage::report_health() {
   std::string why = fault_;
