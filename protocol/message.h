@@ -6,6 +6,13 @@
 
 namespace pipit::proto {
 
+// Subscribers that must not get a message.
+enum class Skips : uint8_t {
+  nobody,
+  links,    // JetStream sends it to itself
+  streams,  // those of its own account: see jetstream/acked_copy.h
+};
+
 struct Message {
   std::string_view subject, reply;
   std::string_view size_text, header_size_text;  // as the publisher wrote them: "007" stays "007"
@@ -16,7 +23,7 @@ struct Message {
   bool is_pulled = false;  // a consumer of this server delivers it for a pull request
   // Of a pull request and its deliveries: the inbox had a subscriber without wildcards when the request was published.
   bool literal_inbox = false;
-  bool stays_local = false;  // JetStream sends it to itself, so leaf links must not forward it
+  Skips skips = Skips::nobody;
   // Of a program that hands its bytes over: the header block lies here and `payload` is the body.
   const char* block_apart = nullptr;
   // Of a message that a consumer delivers: the subject by which subscribers are found. Imports rename this one, and

@@ -17,7 +17,7 @@ using Metadata = decltype(ConsumerRules::metadata);
 
 constexpr std::string_view kOwnPrefix = "pipit.";
 constexpr std::string_view kConsumerKeys[] = {kNakDelaysKey, kParallelKeysKey};
-constexpr std::string_view kStreamKeys[] = {kDeadLettersKey, kOutboxKey};
+constexpr std::string_view kStreamKeys[] = {kDeadLettersKey, kOutboxKey, kMqttAckKey};
 // A front-end server sets these keys in its copies of the hub's streams.
 constexpr std::string_view kCopyPrefixes[] = {"pipit.origin.", "pipit.copy."};
 constexpr std::string_view kMqttPrefix = "$MQTT_";
@@ -108,7 +108,24 @@ std::string read_origins(const StreamConfig& config, std::vector<std::string_vie
   return {};
 }
 
+std::string read_switch(const Metadata& metadata, std::string_view key, bool& is_on) {
+  const auto found = metadata.find(key);
+  is_on = found != metadata.end() && found->second == "true";
+  if (found == metadata.end() || is_on || found->second == "false") return {};
+  return excerpt(found->second) + R"( is neither "true" nor "false")";
+}
+
+std::string read_mqtt_ack(const StreamConfig& config, bool& is_on) {
+  std::string fault = read_switch(config.metadata, kMqttAckKey, is_on);
+  if (!is_on) return fault;
+  if (config.no_ack) return "it does not work with no_ack";
+  return is_servers_own(config) ? "it does not apply to an MQTT or outbox stream" : "";
+}
+
 std::string find_bad_value(const StreamConfig& config) {
+  bool is_on = false;
+  if (const std::string fault = read_mqtt_ack(config, is_on); !fault.empty())
+    return about(kMqttAckKey, fault);
   std::vector<std::string_view> items;
   return about(kDeadLettersKey, read_origins(config, items));
 }
@@ -162,6 +179,11 @@ std::vector<std::string> letter_origins_of(const StreamConfig& config) {
 
 bool is_servers_own(const StreamConfig& config) {
   return config.name.starts_with(kMqttPrefix) || config.metadata.contains(kOutboxKey);
+}
+
+bool acks_for_mqtt(const StreamConfig& config) {
+  bool is_on = false;
+  return read_mqtt_ack(config, is_on).empty() && is_on;
 }
 
 std::optional<ApiError> check_job_keys(const StreamConfig& config) {

@@ -33,6 +33,10 @@ std::vector<std::string> letter_origins_of(const StreamConfig& config);
 // True for the streams of MQTT and of outboxes, which neither send nor receive dead letters.
 bool is_servers_own(const StreamConfig& config);
 
+inline constexpr std::string_view kMqttAckKey = "pipit.mqtt_ack";
+// True if the acknowledgement of an MQTT client's publish waits for that of the stream.
+bool acks_for_mqtt(const StreamConfig& config);
+
 // Returns an error that names the invalid key, if there is one.
 std::optional<ApiError> check_job_keys(const StreamConfig& config);
 std::optional<ApiError> check_job_keys(const ConsumerRules& config);

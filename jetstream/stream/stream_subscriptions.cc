@@ -3,6 +3,8 @@
 #include <algorithm>
 #include <utility>
 
+#include "jetstream/config/job_keys.h"
+#include "protocol/jetstream/acked_copy.h"
 #include "protocol/jetstream/outbox_copy.h"
 
 namespace pipit::js {
@@ -13,10 +15,15 @@ bool StreamSubscriptions::follow(Host* host, const StreamSetup& setup, Receiver&
   wanted.reserve(setup.config.subjects.size());
   for (const std::string& subject : setup.config.subjects) wanted.push_back({subject});
   if (receiver.is_outbox()) wanted.push_back({outbox_copy_subject(setup.name(), ">")});
+  // This subscription outlasts the key, because copies may still be in flight.
+  const std::string copies = acked_copy_subject(setup.name(), ">");
+  if (acks_for_mqtt(setup.config) || std::ranges::count(entries_, copies, &Entry::subject) > 0)
+    wanted.push_back({copies});
   for (Entry& entry : wanted) {
     const auto old = std::ranges::find(entries_, entry.subject, &Entry::subject);
-    entry.subscription = old != entries_.end() ? std::exchange(old->subscription, 0)
-                                               : host->subscribe(entry.subject, "", receiver);
+    entry.subscription = old != entries_.end()     ? std::exchange(old->subscription, 0)
+                         : entry.subject == copies ? host->subscribe_locally(copies, receiver)
+                                                   : host->subscribe(entry.subject, "", receiver);
   }
   clear(host);
   entries_ = std::move(wanted);

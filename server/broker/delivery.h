@@ -121,6 +121,8 @@ class Delivery {
   // until the next call.
   const Named* map(const Mappings& mappings, const proto::Message& message,
                    const net::SlabRef& slab);
+  // Changes the message that map() has just returned.
+  void set_skips_of_mapped(proto::Skips skips) { mapped_.message.skips = skips; }
   // A copy of `message` with these headers. A large payload stays in `slab`.
   Named with_headers(const proto::Message& message, const net::SlabRef& slab,
                      std::string_view headers) {

@@ -12,6 +12,7 @@
 #include "protocol/api_subjects.h"
 #include "protocol/headers.h"
 #include "protocol/jetstream/ack_subject.h"
+#include "protocol/jetstream/acked_copy.h"
 #include "protocol/jetstream/outbox_batch.h"
 #include "protocol/jetstream/outbox_copy.h"
 #include "protocol/to_size.h"
@@ -80,6 +81,7 @@ bool adapt_for(const js::Receiver& receiver, const router::SubRef& ref,
   passed.by_server = (origin_cid & kStoresOwnMessages) != 0 && ref.import == 0 &&
                      passed.subject.starts_with('$') &&
                      !proto::header_value(passed.headers, "Nmqtt-Pub");
+  if (message.skips == proto::Skips::streams && ref.import == 0) return false;
   if (!receiver.is_outbox()) return true;
   if ((origin_cid & kOfHub) != 0) return false;
   const bool by_mqtt = (origin_cid & kStoresOwnMessages) != 0 && ref.import == 0 &&
@@ -89,6 +91,14 @@ bool adapt_for(const js::Receiver& receiver, const router::SubRef& ref,
     return by_mqtt;
   }
   return !by_mqtt || proto::header_value(passed.headers, "Nmqtt-Pub").value_or("0") == "0";
+}
+
+// Only MQTT's own client may write by the subjects of acked_copy.h. It has checked the device's permissions.
+bool unwrap_acked_copy(const router::SubRef& ref, const proto::Message& message,
+                       js::HostMessage& passed) {
+  passed.subject = js::subject_in_acked_copy(passed.subject);
+  return (passed.from & kClientFlags) == (kStoresOwnMessages | kLocalClient) && ref.import == 0 &&
+         !message.for_client && !proto::header_value(passed.headers, kImportedHeader);
 }
 
 // Only a sender that awaits a reply notices a refusal, which a consumer need not. The server's own clients finish accepted
@@ -184,6 +194,8 @@ JsHost::~JsHost() { reactor_.timers().cancel(wake_timer_); }
       is_renamed_by_import(reactor_.delivery().imports(account()), ref, message)) [[unlikely]]
     passed.to = message.to;
   if (!adapt_for(*receiver, ref, message, passed)) return nullptr;
+  if (sub->subject().starts_with(js::kAckedCopies) && !unwrap_acked_copy(ref, message, passed))
+    return nullptr;
   if (refuses_requests_) [[unlikely]]
     passed.is_late = may_be_refused(message, passed);
   return receiver;
@@ -292,7 +304,7 @@ void JsHost::send_run() {
 void JsHost::on_undelivered(const proto::Message& message) {
   if (closing_) return;
   Composed nak = compose({.subject = message.reply, .bytes = js::kUnseenNak}, area_, true);
-  nak.message.stays_local = true;
+  nak.message.skips = proto::Skips::links;
   waiting_.push_back({nak.message, nak.own ? std::move(nak.own) : area_.slab().share()});
   if (!in_turn_) wake();
 }

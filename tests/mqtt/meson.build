@@ -12,6 +12,8 @@ if get_option('mqtt').allowed()
     test('mqtt, ' + mqtt_tests[name] + ', by paho', python, args: [files('paho_test.py'), pipit, name], env: python_env,
       suite: ['interop', 'deep'], protocol: 'tap', timeout: 200)
   endforeach
+  test('mqtt, acknowledgements that cover a stream', python, args: [files('stream_ack_test.py'), pipit], env: python_env,
+    suite: ['mqtt', 'threads'], protocol: 'tap', timeout: 200)
   test('mqtt, paho step by step', python, args: [files('paho_test.py'), pipit, 'stepwise'], env: python_env,
     suite: 'interop', protocol: 'tap', timeout: 200)
   test('mqtt, sessions of a nats-server, by paho', python, args: [files('paho_test.py'), pipit, 'inherited'], env: python_env,

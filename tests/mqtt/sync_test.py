@@ -5,13 +5,16 @@ sync of the server (tests/support/sync_gate.c) decides when that is.
     sync_test.py PIPIT SYNC_GATE [CASE]
 """
 
+import itertools
 import select
+import signal
+import statistics
 import sys
 from concurrent.futures import ThreadPoolExecutor
 
 from tests.mqtt.device import CONNACK, PUBACK, PUBCOMP, PUBLISH, PUBREC, PUBREL, SUBACK, UNSUBACK, Message, packet, text
 from tests.mqtt.home import STORE, Home, run_cases
-from tests.support.server_process import equal, wait_until
+from tests.support.server_process import check, equal, wait_until
 from tests.support.slow_disk import SlowDisk
 
 ROUNDS = 50  # of PING and PONG, in which what was on its way between threads arrives
@@ -63,6 +66,44 @@ def case_a_message_with_qos_2():
         home.answers_after_the_sync(hub, packet(0x62, b"\0\7"), PUBCOMP, lamp)
         packet_id = lamp.expect(PUBLISH)[3:5]
         equal(home.answers_after_the_sync(lamp, packet(0x50, packet_id), PUBREL), packet_id)
+
+
+def case_a_stream_with_mqtt_ack_costs_no_additional_fsync():
+    count = 20
+    for qos in (1, 2):
+        syncs = {}
+        for key in ("false", "true"):
+            with SlowDisk(sys.argv[2]) as disk, Home(top="reactors: 1", env=disk.env) as home:
+                home.api("STREAM.CREATE.X", {"name": "X", "subjects": ["x"], "metadata": {"pipit.mqtt_ack": key}})
+                lamp, hub = home.keeper("lamp"), home.keeper("hub")
+                lamp.subscribe("x", qos=1)
+                lamp.goodbye()
+                totals = []
+                for _ in range(count):
+                    hub.publish("x", "x", qos=qos)
+                    totals.append(disk.syncs())
+                # The median ignores the store's background work.
+                syncs[key] = statistics.median(after - before for before, after in itertools.pairwise(totals))
+                equal(home.stored("X"), count)
+        print(f"# fsyncs for each message with QoS {qos}, by the key's value: {syncs}")
+        check(0 < syncs["true"] <= syncs["false"], qos, syncs)
+
+
+def case_a_kill_before_pubcomp_leaves_one_copy_in_a_stream_with_mqtt_ack():
+    with Gated() as home:
+        # The short window shows that the start finds the copy, however late the device returns.
+        home.api("STREAM.CREATE.X", {"name": "X", "subjects": ["x"], "duplicate_window": 100_000_000,
+                                     "metadata": {"pipit.mqtt_ack": "true"}})
+        hub = home.keeper("hub")
+        hub.send(publish(0x34, "x"))
+        hub.expect(PUBREC)
+        with home.shut():
+            hub.send(packet(0x62, b"\0\7"))
+            home.stay_silent(hub)
+            home.stop(signal.SIGKILL)
+        home.launch()
+        home.keeper("hub").release(7)
+        equal(home.stored("X"), 1)
 
 
 def case_a_retained_message_and_its_removal():

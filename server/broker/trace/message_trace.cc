@@ -78,6 +78,7 @@ MessageTrace::Named MessageTrace::hold(const proto::Message& message, std::strin
       net::make_slab(static_cast<uint32_t>(out.room()), {release, new Ref(shared_from_this())});
   TextCursor at{reinterpret_cast<char*>(held.slab.bytes())};
   held.message = out.write(at);
+  held.message.skips = message.skips;
   return held;
 }
 

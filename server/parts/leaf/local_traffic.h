@@ -36,7 +36,7 @@ inline bool is_marked_for_links(const proto::Message& message) {
 }
 
 inline bool is_local_message(const proto::Message& message, uint64_t origin_cid) {
-  return message.stays_local || is_local_subject(message.routed_subject()) ||
+  return message.skips == proto::Skips::links || is_local_subject(message.routed_subject()) ||
          ((origin_cid & kLocalClient) != 0 && !is_marked_for_links(message));
 }
 

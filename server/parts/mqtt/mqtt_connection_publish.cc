@@ -198,7 +198,9 @@ void MqttConnection::route(Publication& publication, std::vector<Share>& shares)
   if (SharedSubscriptions& members = mqtt_account_->upkeep().seats();
       publication.qos > 0 && (!members.empty() || !shares.empty()))
     choosing.emplace(members, reactor_, cid_, shares);
-  publish(*this, publication.message, publication.slab);
+  proto::Message message = publication.message;
+  message.skips = writes_.choose_stream(publication);
+  publish(*this, message, publication.slab);
   publishing_ = nullptr;
   if (publication.is_refused || (publication.qos == 0 && !publication.retain)) return;
   send_copies(reactor_, *this, mqtt_account_->records(), publication.subject(), publication.message,
@@ -206,8 +208,9 @@ void MqttConnection::route(Publication& publication, std::vector<Share>& shares)
 }
 
 void MqttConnection::on_mapped(std::string_view, std::string_view to) {
-  if (publishing_ != nullptr && (publishing_->qos > 0 || publishing_->retain))
-    publishing_->mapped = to;
+  if (publishing_ == nullptr || (publishing_->qos == 0 && !publishing_->retain)) return;
+  publishing_->mapped = to;
+  reactor_.delivery().set_skips_of_mapped(writes_.choose_stream(*publishing_));
 }
 
 // A message is retained before subscribers get it, so that a new subscriber finds it in one place or the other.

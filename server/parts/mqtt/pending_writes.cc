@@ -2,10 +2,12 @@
 
 #include <utility>
 
+#include "server/accounts/bounded_requests.h"
 #include "server/broker/broker.h"
 #include "server/broker/reactor.h"
 #include "server/buffers/budget/limit_sizes.h"
 #include "server/parts/mqtt/service.h"
+#include "transport/loop.h"
 
 namespace pipit::mqtt {
 
@@ -16,12 +18,31 @@ using proto::mqtt::Version;
 Reason reason_of_write(const Result<void>& result) {
   if (result.ok()) return Reason::success;
   if (result.error().code == Errc::denied) return Reason::not_authorized;
-  return may_pass(result) ? Reason::quota_exceeded : Reason::unspecified_error;
+  return may_pass(result) || cause_of(result) == js::Cause::subject_limit
+             ? Reason::quota_exceeded
+             : Reason::unspecified_error;
 }
 
 void PendingWrites::add_sender() {
   const Endpoint& client = device_.endpoint();
   sender_ = device_.mqtt_account().senders().add(client.cid(), client.details().name);
+}
+
+// Nobody waits for a will. Routing adds the sender's permit to schedules and to messages below $JS, and a copy would lack it.
+proto::Skips PendingWrites::choose_stream(Publication& publication) const {
+  if (publication.qos == 0 || publication.is_will) return proto::Skips::nobody;
+  Reactor& reactor = device_.endpoint().reactor();
+  MqttAccount& realm = device_.mqtt_account();
+  const std::string_view stream = realm.records()
+                                      .stream_subjects(reactor.index())
+                                      .acking_stream(reactor.broker(), realm.account(),
+                                                     publication.subject(), reactor.now_ns());
+  publication.acking_stream.clear();
+  if (stream.empty() || publication.subject().starts_with("$JS.") ||
+      is_lasting_schedule(publication.message.headers(), net::Loop::unix_ns()))
+    return proto::Skips::nobody;
+  publication.acking_stream = stream;
+  return proto::Skips::streams;
 }
 
 void PendingWrites::retire_sender() {
@@ -40,6 +61,8 @@ void PendingWrites::store(const Publication& routed, std::vector<Share>&& shares
   }
   // Only MQTT 5 can report a failure in PUBACK, so retry for older clients.
   publish->insists = publish->is_resent = packet_id != 0 && device_.version() != Version::v5;
+  if (!routed.acking_stream.empty())
+    publish->on_stream_retry = device_.while_open([this] { retries_stream_ = true; });
   publish->done = device_.while_open(
       [this, packet_id, units = count_unstored(routed.message),
        received_ns = device_.endpoint().reactor().now_ns()](const Result<void>& result) {
@@ -83,7 +106,8 @@ std::shared_ptr<StoredPublish> PendingWrites::to_store(const Publication& routed
   if (routed.is_retained) publish->user = device_.endpoint().details().user;
   publish->from = sender_;
   publish->qos = routed.qos;
-  publish->to_queues = publish->to_outbox = routed.qos > 0;
+  publish->to_queues = publish->to_stream = routed.qos > 0;
+  publish->acking_stream = routed.acking_stream;
   publish->shares = std::move(shares);
   publish->to_retained = routed.is_retained;
   publish->insists = true;
@@ -98,7 +122,7 @@ std::shared_ptr<StoredPublish> PendingWrites::unanswered() const {
 
 bool PendingWrites::send_after_pubacks(const std::string& answer, bool has_to_follow) {
   const std::shared_ptr<StoredPublish> before = unanswered();
-  if (before == nullptr || (!has_to_follow && device_.mqtt_account().records().is_retrying())) {
+  if (before == nullptr || (!has_to_follow && is_retrying())) {
     device_.send_packet(answer);
     return true;
   }
@@ -115,9 +139,13 @@ bool PendingWrites::send_after_pubacks(const std::string& answer, bool has_to_fo
   return false;
 }
 
+bool PendingWrites::is_retrying() const {
+  return retries_stream_ || device_.mqtt_account().records().is_retrying();
+}
+
 void PendingWrites::answer_if_retrying(const std::shared_ptr<std::string>& answer) {
   device_.api().in_a_second(device_.while_open([this, answer] {
-    if (device_.mqtt_account().records().is_retrying()) send_delayed(*answer);
+    if (is_retrying()) send_delayed(*answer);
     if (!answer->empty()) answer_if_retrying(answer);
   }));
 }
@@ -148,7 +176,10 @@ uint32_t PendingWrites::count_unstored(const proto::Message& message) {
 
 void PendingWrites::count_stored(uint32_t units, const Result<void>& result) {
   units_ -= units;
-  if (units_ == 0) last_stored_.reset();  // frees its memory
+  if (units_ == 0) {
+    last_stored_.reset();  // frees its memory
+    retries_stream_ = false;
+  }
   if (units_ <= kMaxUnits / 2 && units_ + units > kMaxUnits / 2)
     device_.post([this] { device_.endpoint().pauses().resume(Pause::mqtt_store); });
   if (!result.ok() && result.error().code != Errc::denied)

@@ -31,6 +31,8 @@ struct Publication {
   bool is_refused = false;
   bool is_retained = false;  // the message has changed a retained value
   std::string mapped = {};   // its subject, if a mapping has changed it and it may be stored
+  // The stream with `pipit.mqtt_ack` that routing has skipped, and that is owed a copy; empty: none.
+  std::string acking_stream = {};
 
   std::string_view subject() const { return mapped.empty() ? message.subject : mapped; }
 };
@@ -48,6 +50,8 @@ class PendingWrites {
   void begin_sender() {
     if (sender_ == kNoSender) add_sender();
   }
+  // Sets `acking_stream` for the subject that the message has now. Returns what its routing has to skip.
+  proto::Skips choose_stream(Publication& publication) const;
   // Call it after the last message of the connection, which may be its will.
   void retire_sender();
 
@@ -60,7 +64,7 @@ class PendingWrites {
 
   // Returns true if `answer` was sent. Otherwise it waits for earlier PUBACK packets, and reading
   // pauses until it is sent. Without `has_to_follow`, it may overtake PUBACK packets that wait for
-  // a full store.
+  // a full store or stream.
   bool send_after_pubacks(const std::string& answer, bool has_to_follow = false);
   bool owes_puback() const { return unanswered() != nullptr; }
 
@@ -74,6 +78,7 @@ class PendingWrites {
   void disconnect_at(int64_t due_ns);
   // The latest message with QoS 1, if its PUBACK is still due.
   std::shared_ptr<StoredPublish> unanswered() const;
+  bool is_retrying() const;
   void answer_if_retrying(const std::shared_ptr<std::string>& answer);
   void send_delayed(std::string& answer);
 
@@ -82,6 +87,7 @@ class PendingWrites {
   Sender sender_ = kNoSender;                 // assigned at the first publish
   uint32_t units_ = 0;                        // total of the pending writes
   bool will_disconnect_ = false;
+  bool retries_stream_ = false;  // a user's stream has refused one of the pending writes
 };
 
 }  // namespace pipit::mqtt

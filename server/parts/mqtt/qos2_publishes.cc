@@ -193,11 +193,13 @@ void Qos2Publishes::store(uint16_t packet_id) {
   if (!std::exchange(known.is_published, true)) {
     device_.route(routed, known.shares);
     known.mapped = routed.mapped;
+    known.acking_stream = routed.acking_stream;
     known.is_refused = routed.is_refused;
   }
   if (known.is_refused && !is_released) return;
   known.is_storing = true;
   routed.mapped = known.mapped;
+  routed.acking_stream = known.acking_stream;
   routed.is_refused = known.is_refused;
   routed.is_retained = known.retain;
   const std::shared_ptr<OpenSession> open = queue_ == nullptr ? nullptr : queue_->open_session();
@@ -206,7 +208,7 @@ void Qos2Publishes::store(uint16_t packet_id) {
   if (!known.is_finished) publish = writes_.to_store(routed, known.shares);
   if (publish == nullptr) publish = std::make_shared<StoredPublish>();
   if (known.is_queued) publish->to_queues = false;
-  if (known.is_in_outbox) publish->to_outbox = false;
+  if (known.is_in_stream) publish->to_stream = false;
   publish->is_resent = true;
   publish->received_seq = known.stored_seq;
   if (!is_released && known.stored_seq != 0)
@@ -224,7 +226,7 @@ void Qos2Publishes::store(uint16_t packet_id) {
     left.is_storing = false;
     left.is_finished = left.is_finished || stored.result.ok();
     left.is_queued = !stored.to_queues;
-    left.is_in_outbox = !stored.to_outbox;
+    left.is_in_stream = !stored.to_stream;
     left.shares = stored.shares;
     left.stored_seq = stored.received_seq;
     if (is_open) writes_.count_stored(units, stored.result);

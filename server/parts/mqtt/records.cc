@@ -6,6 +6,8 @@
 
 #include "protocol/header_edit.h"
 #include "protocol/headers.h"
+#include "protocol/jetstream/acked_copy.h"
+#include "protocol/jetstream/api_errors.h"
 #include "protocol/jetstream/api_requests.h"
 #include "protocol/jetstream/outbox_copy.h"
 #include "protocol/mqtt/topics.h"
@@ -15,6 +17,7 @@
 #include "server/broker/broker.h"
 #include "server/broker/reactor.h"
 #include "server/buffers/budget/memory_use.h"
+#include "server/client/js_api/stream_records.h"
 #include "server/parts/mqtt/message_headers.h"
 #include "server/parts/mqtt/own_copy.h"
 #include "server/parts/mqtt/sessions/filters.h"
@@ -34,6 +37,39 @@ const LeafOutbox* outbox_of(const JsApiClient& api, std::string_view subject) {
           &reactor.broker().accounts.get(remote.account) == &api.account())
         return &remote.outbox;
   return nullptr;
+}
+
+// The headers of the copy for an outbox or a user's stream. The id prevents a second copy of a message with QoS 2.
+std::string headers_for_stream(const JsApiClient& api, const StoredPublish& publish) {
+  std::string headers(publish.held.message.headers());
+  const uint64_t seq = publish.received_seq;
+  if (seq == 0 || proto::header_value(headers, "Nats-Msg-Id")) return headers;
+  proto::append_header(headers, "Nats-Msg-Id",
+                       publish.acking_stream.empty()
+                           ? Records::id_of_outbox_copy(seq)
+                           : Records::id_of_acked_copy(
+                                 seq, scope_of_received(api.reactor().broker(), api.account())));
+  return headers;
+}
+
+Result<void> result_of_acked_copy(const JsApiClient& api, const StoredPublish& publish,
+                                  const JsApiClient::Answer* answer) {
+  Result<void> result = result_of(answer);
+  if (result.ok()) return result;
+  // No stream has answered, and none has to any more: it was deleted, or its key was removed.
+  if (result.error().api_error == 0 && !api.closing() &&
+      !is_acking_stream(api, publish.acking_stream))
+    return {};
+  if (cause_of(result) == js::Cause::stream_limit &&
+      exceeds_max_bytes(api, publish.acking_stream, publish.subject,
+                        headers_for_stream(api, publish), publish.held.message.body()))
+    return to_error(js::api_error(js::JsErr::message_too_large), "mqtt");
+  return result;
+}
+
+bool lacks_only_acked_copy(const StoredPublish& publish) {
+  return publish.to_stream && !publish.acking_stream.empty() && !publish.to_queues &&
+         !publish.to_retained && std::ranges::none_of(publish.shares, &Share::is_due);
 }
 
 // Calls `done` of this message, and of the finished messages that waited for it.
@@ -193,6 +229,10 @@ std::string Records::id_of_outbox_copy(uint64_t received_seq) {
   return std::string(js::kOutboxCopyId) + std::to_string(received_seq);
 }
 
+std::string Records::id_of_acked_copy(uint64_t received_seq, std::string_view scope) {
+  return id_of_outbox_copy(received_seq).append("-").append(scope);
+}
+
 void Records::after_handovers(JsApiClient& api, const std::function<void()>& task) {
   const bool waits =
       handovers_.wait([home = &api.reactor(), self = api.origin(), later = task]() mutable {
@@ -217,15 +257,18 @@ void Records::store(JsApiClient& api, const std::shared_ptr<StoredPublish>& publ
     return waiting->push_back(publish);
   if (!publish->result.ok()) publish->result = {};
   if (!queues_.is_kept()) publish->to_retained = false;
-  const LeafOutbox* const outbox = publish->to_outbox ? outbox_of(api, publish->subject) : nullptr;
-  publish->to_outbox = outbox != nullptr;
+  const bool is_acked = publish->to_stream && !publish->acking_stream.empty();
+  const LeafOutbox* const outbox =
+      publish->to_stream && !is_acked ? outbox_of(api, publish->subject) : nullptr;
+  publish->to_stream = is_acked || outbox != nullptr;
   const bool to_queues = publish->to_queues, to_retained = publish->to_retained;
-  publish->left = int{to_queues} + int{to_retained} + int{publish->to_outbox};
+  publish->left = int{to_queues} + int{to_retained} + int{publish->to_stream};
   for (const Share& share : publish->shares) publish->left += int{share.is_due};
   if (publish->received_seq != 0) publish->handover = handovers_.begin();
   if (publish->left == 0) return parts_done(api, publish);
-  // Write to the outbox first, so that the other copies cannot use up the store's last space.
+  // Write to the stream first, so that the other copies cannot use up the store's last space.
   if (outbox != nullptr) write_to_outbox(api, publish, outbox->stream);
+  if (is_acked) write_to_stream(api, publish);
   if (to_retained) {
     retained_writes_.begin(publish->subject, api.reactor().index());
     write_retained(api, publish);
@@ -305,13 +348,19 @@ std::string Records::retained_headers(std::string_view subject, const proto::Mes
 
 void Records::write_to_outbox(JsApiClient& api, const std::shared_ptr<StoredPublish>& publish,
                               std::string_view stream) {
-  const proto::Message& message = publish->held.message;
-  std::string headers(message.headers());
-  if (publish->received_seq != 0 && !proto::header_value(headers, "Nats-Msg-Id"))
-    proto::append_header(headers, "Nats-Msg-Id", id_of_outbox_copy(publish->received_seq));
-  api.ask(js::outbox_copy_subject(stream, publish->subject), headers, message.body(),
-          api.patience_ns(), [this, &api, publish](const JsApiClient::Answer* answer) {
-            part_done(api, publish, publish->to_outbox, result_of(answer));
+  api.ask(js::outbox_copy_subject(stream, publish->subject), headers_for_stream(api, *publish),
+          publish->held.message.body(), api.patience_ns(),
+          [this, &api, publish](const JsApiClient::Answer* answer) {
+            part_done(api, publish, publish->to_stream, result_of(answer));
+          });
+}
+
+void Records::write_to_stream(JsApiClient& api, const std::shared_ptr<StoredPublish>& publish) {
+  api.ask(js::acked_copy_subject(publish->acking_stream, publish->subject),
+          headers_for_stream(api, *publish), publish->held.message.body(), api.patience_ns(),
+          [this, &api, publish](const JsApiClient::Answer* answer) {
+            part_done(api, publish, publish->to_stream,
+                      result_of_acked_copy(api, *publish, answer));
           });
 }
 
@@ -379,8 +428,10 @@ void Records::part_done(JsApiClient& api, const std::shared_ptr<StoredPublish>& 
     part = false;
   }
   if (part) publish->result = result;
-  // Retained messages are refused before the store is full, so no queue is shortened for them.
-  if (part && &part != &publish->to_retained) note(result);
+  // Retained messages are refused before the store is full, and a user's stream has its own limits. So no queue is shortened
+  // for them.
+  const bool is_acked_copy = &part == &publish->to_stream && !publish->acking_stream.empty();
+  if (part && &part != &publish->to_retained && !is_acked_copy) note(result);
   if (--publish->left == 0) parts_done(api, publish);
 }
 
@@ -410,6 +461,9 @@ void Records::mark_published(JsApiClient& api, const std::shared_ptr<StoredPubli
 
 bool Records::wants_retry(const JsApiClient& api, const StoredPublish& publish) const {
   if (publish.is_resent) return true;
+  if (!publish.acking_stream.empty() &&
+      js::JsErr{publish.result.error().api_error} == js::JsErr::too_many_requests)
+    return true;
   return publish.insists ? is_retriable(publish.result) : awaits_stream(api, publish.result);
 }
 
@@ -442,9 +496,13 @@ void Records::end_attempt(JsApiClient& api, const std::shared_ptr<StoredPublish>
     if (publish->has_to_wait) api.later([publish] { publish->held = {}; });
     return answer_in_turn(publish);
   }
-  ++retrying_;
-  api.in_a_second([this, &api, publish] {
-    --retrying_;
+  const bool affects_others = !lacks_only_acked_copy(*publish);
+  if (affects_others)
+    ++retrying_;
+  else if (publish->on_stream_retry)
+    publish->on_stream_retry();
+  api.in_a_second([this, &api, publish, affects_others] {
+    if (affects_others) --retrying_;
     if (!publish->gives_up || !publish->gives_up()) return store(api, publish);
     answer_in_turn(publish);
   });

@@ -36,7 +36,7 @@
 
 namespace pipit::mqtt {
 
-// A message that is being written to the queues, an outbox or the retained message stream.
+// A message that is being written to the queues, an outbox, a user's stream or the retained message stream.
 struct StoredPublish {
   HeldMessage held;
   std::string subject;  // after subject mapping
@@ -46,7 +46,8 @@ struct StoredPublish {
   uint8_t qos = 0;
   // The destinations that still need a write.
   bool to_queues = false, to_retained = false;
-  bool to_outbox = false;  // if an outbox has its subject
+  bool to_stream = false;     // `acking_stream`, or else the outbox that has its subject, if any
+  std::string acking_stream;  // as in Publication
   std::vector<Share> shares;
   // Its sequence in $MQTT_qos2in, where it is deleted when all else is written; 0: it is not there. It replaces `id`.
   uint64_t received_seq = 0;
@@ -58,6 +59,8 @@ struct StoredPublish {
   // error is retried.
   bool is_resent = false;
   std::function<bool()> gives_up;  // returns true to cancel a retry; may be null
+  // Called before each retry that only `acking_stream` needs, possibly inside a delivery. May be null.
+  std::function<void()> on_stream_retry;
   // Null: nobody waits. It may be called inside a delivery, or before store() returns.
   std::function<void(const Result<void>& result)> done;
   bool is_denied = false;  // nothing is written, and `done` gets Errc::denied
@@ -85,10 +88,10 @@ class Records {
   // hash.
   static constexpr std::string_view kReleasedToken = ".released", kProgressToken = "copied_until";
   // A header in $MQTT_qos2in that lists the copies already queued, separated by spaces: queue group
-  // names, kCommonCopy for all non-shared subscriptions, and kOutboxCopy for an outbox. kAllCopies
+  // names, kCommonCopy for all non-shared subscriptions, and kStreamCopy for an outbox or a user's stream. kAllCopies
   // means that the message is completely published.
   static constexpr std::string_view kQueuedCopies = "Nmqtt-Queued", kCommonCopy = "+",
-                                    kOutboxCopy = "#", kAllCopies = "*";
+                                    kStreamCopy = "#", kAllCopies = "*";
 
   // `queued` is called after each message for the queues in memory, with those that have begun to drop messages.
   Records(const Broker& broker, Retained& retained, Queues& queues,
@@ -141,13 +144,15 @@ class Records {
   // The message id of a QoS 2 message's copy. `group` is empty except for a shared subscription.
   static std::string id_of_copy(uint64_t received_seq, std::string_view group);
   static std::string id_of_outbox_copy(uint64_t received_seq);
+  // A source keeps this id, so it has to be unique among all servers. `scope` comes from scope_of_received().
+  static std::string id_of_acked_copy(uint64_t received_seq, std::string_view scope);
   // Runs `task`, now or later, when a queue may forget the messages with QoS 2 that it has sent by now: see Handovers.
   void after_handovers(JsApiClient& api, const std::function<void()>& task);
 
   static void save_progress(JsApiClient& api, const CopyProgress& progress);
   // [any thread] Whether a write has found no room since the last call.
   bool was_full() { return was_full_.exchange(false); }
-  // [any thread] Whether a message waits for another attempt to store it.
+  // [any thread] Whether a message waits for another attempt to store it, other than in a user's stream.
   bool is_retrying() const { return retrying_ > 0; }
 
  private:
@@ -157,6 +162,7 @@ class Records {
   void write_queued(JsApiClient& api, const std::shared_ptr<StoredPublish>& publish, Share* share);
   void write_to_outbox(JsApiClient& api, const std::shared_ptr<StoredPublish>& publish,
                        std::string_view stream);
+  void write_to_stream(JsApiClient& api, const std::shared_ptr<StoredPublish>& publish);
   void write_retained(JsApiClient& api, const std::shared_ptr<StoredPublish>& publish);
   void remove_retained(JsApiClient& api, const std::shared_ptr<StoredPublish>& publish);
   void retained_done(JsApiClient& api, const std::shared_ptr<StoredPublish>& publish,

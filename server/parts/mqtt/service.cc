@@ -160,7 +160,7 @@ void MqttAccount::publish_will(JsApiClient& api, Session& session) {
   send_copies(api.reactor(), api, records_, will.subject, message, will.qos, will.retain);
   publish->subject = will.subject;
   publish->qos = will.qos;
-  publish->to_queues = publish->to_outbox = will.qos > 0;
+  publish->to_queues = publish->to_stream = will.qos > 0;
   publish->insists = true;
   records_.store(api, publish);
 }

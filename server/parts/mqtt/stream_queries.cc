@@ -6,6 +6,7 @@
 #include "pipit_config.h"
 #include "protocol/jetstream/ack_subject.h"
 #include "protocol/jetstream/api_errors.h"
+#include "protocol/short_hash.h"
 #include "protocol/subject.h"
 #include "server/broker/broker.h"
 #include "server/broker/reactor.h"
@@ -13,9 +14,11 @@
 #include "server/jetstream_host/setup/jetstream_setup.h"
 #include "server/parts/mqtt/records.h"
 #if PIPIT_JETSTREAM
+#include "jetstream/config/job_keys.h"
 #include "jetstream/formats/message_ttl.h"
 #include "jetstream/formats/publish_headers.h"
 #include "jetstream/jetstream.h"
+#include "jetstream/stream/storage_limits.h"
 #include "jetstream/stream/stream.h"
 #include "server/jetstream_host/js_host.h"
 #endif
@@ -58,6 +61,11 @@ namespace {
 
 js::Manager* manager_of(const Broker& broker, const Account& account) {
   return broker.jetstream == nullptr ? nullptr : broker.jetstream->find(account.name);
+}
+
+js::SetupRef setup_of(const Broker& broker, const Account& account, std::string_view stream) {
+  const js::Manager* const manager = manager_of(broker, account);
+  return manager == nullptr ? nullptr : manager->catalogue().find(stream);
 }
 
 bool takes_all(const js::ConsumerRef& consumer) {
@@ -126,6 +134,26 @@ bool takes_all_messages(const Broker& broker, const Account& account, std::strin
   return stream != nullptr && takes_all(stream->consumers->find(queue));
 }
 
+bool is_acking_stream(const JsApiClient& api, std::string_view stream) {
+  const js::SetupRef setup = setup_of(api.reactor().broker(), api.account(), stream);
+  return setup != nullptr && js::acks_for_mqtt(setup->config);
+}
+
+bool exceeds_max_bytes(const JsApiClient& api, std::string_view stream, std::string_view subject,
+                       std::string_view headers, std::string_view payload) {
+  const js::SetupRef setup = setup_of(api.reactor().broker(), api.account(), stream);
+  return setup != nullptr && setup->config.max_bytes > 0 &&
+         std::cmp_greater(js::counted_size(*setup, subject, headers, payload),
+                          setup->config.max_bytes);
+}
+
+// The names distinguish edges whose stores were cloned from one image.
+std::string scope_of_received(const Broker& broker, const Account& account) {
+  const js::SetupRef setup = setup_of(broker, account, "$MQTT_qos2in");
+  return proto::short_hash(broker.options.server_name + " " + broker.options.jetstream.domain +
+                           " " + std::to_string(setup == nullptr ? 0 : setup->life_ns()));
+}
+
 void look_at_queued_ids(const Broker& broker, const Account& account,
                         std::function<void(const HasQueuedId&)> look,
                         std::function<void(const std::string& fault)> then) {
@@ -135,7 +163,8 @@ void look_at_queued_ids(const Broker& broker, const Account& account,
   manager->run_on_worker([manager, first, look = std::move(look), then = std::move(then)] {
     std::vector<js::SetupRef> streams = manager->catalogue().all();
     std::erase_if(streams, [](const js::SetupRef& stream) {
-      return stream->name() != kQueueStream && !stream->config.metadata.contains(js::kOutboxKey);
+      return stream->name() != kQueueStream && !stream->config.metadata.contains(js::kOutboxKey) &&
+             !js::acks_for_mqtt(stream->config);
     });
     std::string fault;
     look([&streams, &fault](std::string_view headers, std::string_view id, int64_t since_unix_ns) {
@@ -218,22 +247,39 @@ bool StreamSubjects::take(const Broker& broker, const Account& account,
                           const proto::Message& message, int64_t now_ns) {
   // A consumer delivers under the subject of the stored message, and no stream gets that again.
   if (message.subject.front() == '$' || message.reply.starts_with(js::kAckPrefix)) return false;
-  if (now_ns >= next_look_ns_) {
-    // Refresh once per turn, or less often if there are many streams to compare.
-    constexpr int64_t kRestForEachNs = 1000;
-    const js::Manager* const manager = manager_of(broker, account);
-    const auto all = manager ? manager->catalogue().all() : std::vector<js::SetupRef>();
-    next_look_ns_ = now_ns + 1 + kRestForEachNs * static_cast<int64_t>(all.size());
-    if (!std::equal(all.begin(), all.end(), setups_.begin(), setups_.end())) {
-      setups_.assign(all.begin(), all.end());
-      subjects_.clear();
-      for (const UserStream& stream : user_streams(broker, account))
-        subjects_.insert(subjects_.end(), stream.subjects.begin(), stream.subjects.end());
-    }
-  }
+  refresh(broker, account, now_ns);
   return std::ranges::any_of(subjects_, [&](const std::string& pattern) {
     return proto::matches(pattern, message.subject);
   });
+}
+
+std::string_view StreamSubjects::acking_stream(const Broker& broker, const Account& account,
+                                               std::string_view subject, int64_t now_ns) {
+  refresh(broker, account, now_ns);
+  for (const size_t index : acking_) {
+    const auto& stream = *static_cast<const js::StreamSetup*>(setups_[index].get());
+    for (const std::string& pattern : stream.config.subjects)
+      if (proto::matches(pattern, subject)) return stream.name();
+  }
+  return {};
+}
+
+// Refreshes once per turn, or less often if there are many streams to compare.
+void StreamSubjects::refresh(const Broker& broker, const Account& account, int64_t now_ns) {
+  constexpr int64_t kRestForEachNs = 1000;
+  if (now_ns < next_look_ns_) return;
+  const js::Manager* const manager = manager_of(broker, account);
+  const auto all = manager ? manager->catalogue().all() : std::vector<js::SetupRef>();
+  next_look_ns_ = now_ns + 1 + kRestForEachNs * static_cast<int64_t>(all.size());
+  if (std::equal(all.begin(), all.end(), setups_.begin(), setups_.end())) return;
+  setups_.assign(all.begin(), all.end());
+  subjects_.clear();
+  for (const js::SetupRef& stream : all)
+    for (const std::string& subject : stream->config.subjects)
+      if (!subject.starts_with('$')) subjects_.push_back(subject);
+  acking_.clear();
+  for (size_t index = 0; index < all.size(); ++index)
+    if (js::acks_for_mqtt(all[index]->config)) acking_.push_back(index);
 }
 #else
 namespace {
@@ -245,6 +291,12 @@ bool look_here(Reactor&, const Account&, const std::vector<std::string>&,
 
 std::vector<std::string> queue_names(const Broker&, const Account&) { return {}; }
 bool takes_all_messages(const Broker&, const Account&, std::string_view) { return false; }
+bool is_acking_stream(const JsApiClient&, std::string_view) { return false; }
+bool exceeds_max_bytes(const JsApiClient&, std::string_view, std::string_view, std::string_view,
+                       std::string_view) {
+  return false;
+}
+std::string scope_of_received(const Broker&, const Account&) { return {}; }
 void look_at_queued_ids(const Broker&, const Account&, std::function<void(const HasQueuedId&)>,
                         std::function<void(const std::string&)>) {}
 std::string fault_of_queues(const Broker&, const Account&) { return {}; }
@@ -257,6 +309,10 @@ std::shared_ptr<js::PublishResults> publish_results_of(const Broker&, const Acco
 std::vector<StreamPosition> stream_positions(const Broker&, const Account&, int64_t) { return {}; }
 bool StreamSubjects::take(const Broker&, const Account&, const proto::Message&, int64_t) {
   return false;
+}
+std::string_view StreamSubjects::acking_stream(const Broker&, const Account&, std::string_view,
+                                               int64_t) {
+  return {};
 }
 #endif
 

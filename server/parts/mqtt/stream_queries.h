@@ -45,7 +45,15 @@ std::vector<std::string> queue_names(const Broker& broker, const Account& accoun
 // Whether this consumer is stored with the filter for all messages.
 bool takes_all_messages(const Broker& broker, const Account& account, std::string_view queue);
 
-// Whether $MQTT_msgs or an outbox has stored a message with this id at or after `since_unix_ns`.
+// Whether the stream exists and has the metadata `pipit.mqtt_ack`.
+bool is_acking_stream(const JsApiClient& api, std::string_view stream);
+// Whether the message alone is larger than the stream's max_bytes.
+bool exceeds_max_bytes(const JsApiClient& api, std::string_view stream, std::string_view subject,
+                       std::string_view headers, std::string_view payload);
+// [any thread] Tells the sequences of the account's $MQTT_qos2in from those of other accounts and servers. A restart keeps it.
+std::string scope_of_received(const Broker& broker, const Account& account);
+
+// Whether $MQTT_msgs, an outbox or a stream with `pipit.mqtt_ack` has stored a message with this id at or after `since_unix_ns`.
 // The store remembers only the latest ids of deleted messages. `headers` identify the sender.
 using HasQueuedId =
     std::function<bool(std::string_view headers, std::string_view id, int64_t since_unix_ns)>;
@@ -88,11 +96,17 @@ class StreamSubjects {
   // Whether a stream's subjects match this message. May be called inside a delivery.
   bool take(const Broker& broker, const Account& account, const proto::Message& message,
             int64_t now_ns);
+  // The stream with `pipit.mqtt_ack` that stores this subject, or an empty name. Valid until the next call of either method.
+  std::string_view acking_stream(const Broker& broker, const Account& account,
+                                 std::string_view subject, int64_t now_ns);
 
  private:
+  void refresh(const Broker& broker, const Account& account, int64_t now_ns);
+
   int64_t next_look_ns_ = 0;
   std::vector<std::shared_ptr<const void>> setups_;  // the streams from which `subjects_` was built
   std::vector<std::string> subjects_;
+  std::vector<size_t> acking_;  // indexes into `setups_`
 };
 
 struct QueueState {

@@ -241,8 +241,8 @@ class Loader : public std::enable_shared_from_this<Loader> {
       names.remove_prefix(std::min(names.size(), name.size() + 1));
       if (name == Records::kCommonCopy)
         received.is_queued = true;
-      else if (name == Records::kOutboxCopy)
-        received.is_in_outbox = true;
+      else if (name == Records::kStreamCopy)
+        received.is_in_stream = true;
       else if (name == Records::kAllCopies)
         received.is_published = received.is_finished = true;
       else
@@ -273,14 +273,16 @@ class Loader : public std::enable_shared_from_this<Loader> {
       for (const QueueFilter& wish : queue_filters_of(*session))
         if (!wish.group.empty())  // earlier releases have named a copy by its queue
           groups.insert({wish.group, std::string(router::queue_of(wish.group))});
+    const std::string scope = scope_of_received(broker_, realm_.account());
     for (auto& [received, record] : unreleased_) {
       const uint64_t seq = received->stored_seq;
       const std::string_view headers = received->held.message.headers();
       if (!received->is_queued && has_id(headers, Records::id_of_copy(seq, {}), record.stored_ns))
         received->is_queued = record.is_outdated = true;
-      if (!received->is_in_outbox &&
-          has_id(headers, Records::id_of_outbox_copy(seq), record.stored_ns))
-        received->is_in_outbox = record.is_outdated = true;
+      if (!received->is_in_stream &&
+          (has_id(headers, Records::id_of_outbox_copy(seq), record.stored_ns) ||
+           has_id(headers, Records::id_of_acked_copy(seq, scope), record.stored_ns)))
+        received->is_in_stream = record.is_outdated = true;
       for (const std::string& group : groups) {
         if (!has_id(headers, Records::id_of_copy(seq, group), record.stored_ns)) continue;
         received->shares.push_back({group, {}, false});
@@ -354,7 +356,7 @@ class Loader : public std::enable_shared_from_this<Loader> {
   // The new record replaces the old one. If there is no room for it, the session knows the copies until the server ends.
   void save_copies(ReceivedPublish& received, const std::string& subject) {
     std::string names(received.is_queued ? Records::kCommonCopy : std::string_view());
-    if (received.is_in_outbox) names.append(names.empty() ? "" : " ").append(Records::kOutboxCopy);
+    if (received.is_in_stream) names.append(names.empty() ? "" : " ").append(Records::kStreamCopy);
     for (const Share& share : received.shares)
       names.append(names.empty() ? "" : " ").append(share.group);
     if (received.is_finished) names = Records::kAllCopies;

@@ -133,11 +133,12 @@ struct ReceivedPublish {
   bool is_finished = false;   // all copies are written, and only PUBREL is missing
   bool is_refused = false;    // permissions have prevented its routing
   bool is_queued = false;     // the copy for non-shared subscriptions is queued
-  bool is_in_outbox = false;
+  bool is_in_stream = false;  // an outbox, or `acking_stream`, has its copy
   std::vector<Share> shares = {};
-  std::string mapped = {};   // its subject then, if a mapping has changed it
-  uint32_t answers_due = 0;  // PUBCOMP packets that wait for the disk
-  uint64_t stored_seq = 0;   // in $MQTT_qos2in; 0: it is in memory only
+  std::string mapped = {};         // its subject then, if a mapping has changed it
+  std::string acking_stream = {};  // as in Publication
+  uint32_t answers_due = 0;        // PUBCOMP packets that wait for the disk
+  uint64_t stored_seq = 0;         // in $MQTT_qos2in; 0: it is in memory only
   MemoryCharge charge = {};
 
   size_t weight() const;

@@ -1,0 +1,213 @@
+#!/usr/bin/env python3
+"""With the stream metadata `pipit.mqtt_ack`, a device's PUBACK or PUBCOMP means that the stream has its message.
+
+    stream_ack_test.py PIPIT [CASE]
+"""
+
+import base64
+import sys
+from concurrent.futures import ThreadPoolExecutor
+from typing import Any
+
+from tests.mqtt.device import PUBACK, PUBCOMP, PUBREC, Device, Message, packet, text
+from tests.mqtt.home import STORE, Home, payloads, run_cases
+from tests.support.jetstream_client import api, ask_api, await_stream
+from tests.support.nats_client import NatsClient
+from tests.support.server_process import check, equal, wait_until
+
+UNSPECIFIED, QUOTA_EXCEEDED = 0x80, 0x97
+WILL_DELAY, USER_PROPERTY = 0x18, 0x26
+THREADS = "reactors: 3\n"
+CANNOT_BE_REFUSED = ((4, 1), (4, 2), (5, 2))  # version and QoS
+
+
+def settings(key: str = "true", **more: Any) -> dict[str, Any]:
+    return {"name": "T", "subjects": ["t.>"], "discard": "new", "metadata": {"pipit.mqtt_ack": key}, **more}
+
+
+def stored(home: Home, stream: str = "T") -> list[bytes]:
+    with home.program() as program:
+        answers = [api(program, f"STREAM.MSG.GET.{stream}", seq=seq + 1) for seq in range(home.stored(stream))]
+    return [base64.b64decode(answer["message"]["data"]) for answer in answers]
+
+
+def begin_publish(device: Device, payload: bytes, qos: int) -> int:
+    """Returns the type of the packet that is still due."""
+    packet_id = device.new_id().to_bytes(2, "big")
+    device.send(packet(0x30 | qos << 1, text("t/a") + packet_id + b"\0" * (device.version == 5) + payload))
+    if qos == 1:
+        return PUBACK
+    device.expect(PUBREC)
+    device.send(packet(0x62, packet_id))
+    return PUBCOMP
+
+
+def await_maintenance(home: Home) -> None:
+    """The server has retried its writes and examined the queues when this will arrives."""
+    with home.program() as program:
+        program.subscribe("clock")
+        program.flush()
+        home.keeper("clock", 5, will=Message("clock", b"over"), will_properties=[(WILL_DELAY, 2)]).vanish()
+        program.next()
+
+
+def case_a_full_stream_refuses_version_5() -> None:
+    per_subject = {"max_msgs_per_subject": 1, "discard_new_per_subject": True}
+    with Home(top=THREADS) as home:
+        sensor = home.device(version=5)
+        for limit in ({"max_msgs": 1}, {"max_bytes": 100}, per_subject):
+            home.api("STREAM.CREATE.T", settings(**limit))
+            equal([sensor.publish("t/a", each, qos=1) for each in "12"], [0, QUOTA_EXCEEDED])
+            home.api("STREAM.UPDATE.T", settings("false", **limit))
+            equal([sensor.publish("t/a", "3", qos=1), stored(home)], [0, [b"1"]])
+            home.api("STREAM.DELETE.T")
+
+
+def case_only_the_publisher_waits_for_a_full_stream() -> None:
+    with Home(top=THREADS) as home:
+        home.api("STREAM.CREATE.T", settings(max_msgs=1))
+        asleep, panel, other = home.keeper("asleep"), home.device(), home.device()
+        asleep.subscribe("t/#", "news", qos=1)
+        asleep.goodbye()
+        panel.subscribe("t/#")
+        other.publish("t/a", "first", qos=1)
+        due = {}
+        for version, qos in CANNOT_BE_REFUSED:
+            for sensor in (home.device(version=version), home.keeper(f"sensor{version}{qos}", version)):
+                due[sensor] = begin_publish(sensor, b"%d" % len(due), qos)
+        for _ in range(10):
+            other.publish("news", "news", qos=1)
+        await_maintenance(home)
+        for sensor in due:
+            equal(sensor.subscribe("commands"), [0])  # it fails if an acknowledgement comes first
+        home.api("STREAM.UPDATE.T", settings())
+        for sensor, answer in due.items():
+            sensor.expect(answer)
+        readings = [b"%d" % number for number in range(len(due))] + [b"first"]
+        equal(sorted(payloads(panel.waiting())), readings)
+        home.restart()
+        equal(sorted(stored(home)), readings)
+        equal(sorted(payloads(home.keeper("asleep").take(len(readings) + 10))), readings + [b"news"] * 10)
+
+
+def case_a_sealed_stream_confirms_nothing_until_it_is_deleted() -> None:
+    with Home(top=THREADS) as home:
+        home.api("STREAM.CREATE.T", settings())
+        home.api("STREAM.UPDATE.T", settings(sealed=True))
+        equal(home.device(version=5).publish("t/a", "1", qos=1), UNSPECIFIED)
+        sensor = home.device()
+        begin_publish(sensor, b"2", 1)
+        equal(sensor.subscribe("commands"), [0])
+        home.api("STREAM.DELETE.T")
+        sensor.expect(PUBACK)
+
+
+def case_a_waiting_message_is_stored_after_a_restart_or_the_removal_of_the_key() -> None:
+    with Home(top=THREADS) as home:
+        home.api("STREAM.CREATE.T", settings(max_msgs=1))
+        sensor = home.keeper("sensor")
+        sensor.publish("t/a", "1", qos=2)
+        begin_publish(sensor, b"2", 2)
+        sensor.waiting()
+        home.restart()
+        sensor = home.keeper("sensor")
+        sensor.send(packet(0x62, b"\0\2"))
+        sensor.subscribe("commands")
+        home.api("STREAM.UPDATE.T", settings("false"))
+        sensor.expect(PUBCOMP)
+        equal(stored(home), [b"1", b"2"])
+
+
+def case_a_message_that_never_fits_blocks_nothing() -> None:
+    for limit in ({"max_msg_size": 500}, {"max_bytes": 900}):
+        with Home() as home:
+            home.api("STREAM.CREATE.T", settings(**limit))
+            new = home.device(version=5)
+            equal(new.publish("t/a", bytes(1000), qos=1), UNSPECIFIED)
+            equal(new.publish("t/a", "x", qos=1, properties=[(USER_PROPERTY, ("Nats-TTL", "5s"))]), UNSPECIFIED)
+            for version, qos in CANNOT_BE_REFUSED:
+                sensor = home.keeper(f"sensor{version}{qos}", version)
+                equal([sensor.publish("t/a", each, qos=qos) for each in (bytes(1000), "x")], [0, 0])
+            home.wait_log("Health: .*were acknowledged, but cannot be stored")
+            for qos in (1, 2):
+                equal(home.keeper("long").publish("t/" + "a b" * 20_000, "x", qos=qos), 0)
+            equal(stored(home), [b"x"] * 3)
+
+
+def case_changing_the_key_under_load_loses_and_repeats_nothing() -> None:
+    with Home(top=THREADS) as home, home.program() as program, ThreadPoolExecutor() as pool:
+        home.api("STREAM.CREATE.T", settings())
+        sensors, sent = [home.device() for _ in range(3)], 0
+        changes = pool.submit(lambda: [home.api("STREAM.UPDATE.T", settings(key)) for key in ["false", "true"] * 15])
+        while not changes.done():
+            for sensor in sensors * 10:
+                sensor.publish(f"t/{sent}", "x", qos=1, wait=False)
+                sent += 1
+            for sensor in sensors:
+                sensor.publish("other", qos=1)
+        changes.result()
+        program.request("t.last", b"")
+        state = home.api("STREAM.INFO.T")["state"]
+        equal([state["messages"], state["num_subjects"]], [sent + 1] * 2)
+
+
+def case_every_way_into_the_stream_stores_once() -> None:
+    accounts = """no_auth_user: a
+    accounts {
+      A { jetstream: enabled, users: [ { user: a, password: a } ], exports: [ { stream: "t.>" } ]
+          mappings { "in": "t.in", "t.out": "plain" }, msg_trace { dest: traces, sampling: 100 } }
+      B { jetstream: enabled, users: [ { user: b, password: b } ]
+          imports: [ { stream: { account: A, subject: "t.>" } } ] } }"""
+    traced = [(USER_PROPERTY, ("traceparent", f"00-{'1' * 32}-{'1' * 16}-01"))]
+    with Home("allow_system_topics: true", THREADS + accounts) as home, home.program() as program:
+        importer = NatsClient(home.port(), **{"user": "b", "pass": "b"})
+        api(importer, "STREAM.CREATE.T", settings())
+        home.api("STREAM.CREATE.T", settings(max_msgs=7))
+        home.api("STREAM.CREATE.P", {"name": "P", "subjects": ["plain"]})
+        sensor = home.keeper("sensor", 5, will=Message("t/will", b"6", 1))
+        sensor.publish("$MQTT/stream/T/t/a", "forged", qos=1)
+        program.publish("$MQTT.stream.T.t.a", b"forged")
+        for qos in range(3):
+            sensor.publish("t/a", str(qos), qos=qos)
+        sensor.publish("in", "3", qos=1)
+        sensor.publish("t/out", "out", qos=1)
+        sensor.publish("t/a", "4", qos=1, properties=traced)
+        program.request("t.a", b"5")
+        sensor.vanish()
+        await_stream(program, "T", messages=7)
+        await_stream(importer, "T", messages=7)
+        equal([stored(home), stored(home, "P")], [[b"%d" % number for number in range(7)], [b"out"]])
+        equal(home.device(version=5).publish("in", "7", qos=1), QUOTA_EXCEEDED)
+
+
+def case_a_hub_sources_the_readings_of_two_edges() -> None:
+    def store(domain: str) -> str:
+        return STORE.replace("{", f"{{ domain: {domain},")
+
+    with Home(top="leafnodes { listen: 127.0.0.1:-1 }", store=store("hub")) as hub, hub.program() as office:
+        link = f'leafnodes {{ remotes: [ {{ url: "nats://127.0.0.1:{hub.port("leafnode connections")}" }} ] }}'
+        with Home(top=link, store=store("a")) as first, Home(top=link, store=store("b")) as second:
+            edges = {"a": first, "b": second}
+            for name, edge in edges.items():
+                edge.api("STREAM.CREATE.T", settings(subjects=[f"t.{name}"]))
+            wait_until(lambda: hub.json("/leafz")["leafnodes"] == 2)
+            sources = [{"name": "T", "external": {"api": f"$JS.{name}.API"}} for name in edges]
+            hub.api("STREAM.CREATE.ALL", {"name": "ALL", "sources": sources, "duplicate_window": 120 * 10**9})
+            for name, edge in edges.items():
+                edge.keeper("sensor").publish(f"t/{name}", name, qos=2)
+            await_stream(office, "ALL", messages=2)
+            wait_until(lambda: not office.request("t.a", b"hub").status)
+            equal([stored(first), stored(second)], [[b"a", b"hub"], [b"b"]])
+            check("$MQTT.stream" not in str(hub.json("/leafz?subs=1")))
+
+
+def case_invalid_settings_are_refused() -> None:
+    with Home() as home, home.program() as program:
+        for action in ("CREATE", "UPDATE"):
+            for config, why in ((settings(no_ack=True), "no_ack"), (settings("yes"), '"true" nor "false"')):
+                check(why in ask_api(program, f"STREAM.{action}.T", config)["error"]["description"])
+            api(program, "STREAM.CREATE.T", settings())
+
+
+if __name__ == "__main__":
+    run_cases(globals(), sys.argv[2:])
