@@ -200,6 +200,59 @@ def case_a_failed_fsync_is_retried_for_a_client_that_cannot_be_told():
             equal(lamp.next().payload, b"x")
 
 
+def check_a_failing_disk_confirms_nothing(set_failing, has_streams):
+    with Gated() as home:
+        home.ready()
+        if has_streams:
+            home.device().goodbye()
+        set_failing(home.disk, True)
+        panel, lamp, new, old = home.device(), home.keeper("lamp"), home.keeper("new", 5), home.device()
+        equal([panel.subscribe("live", qos=1), lamp.subscribe("live")], [[1], [0]])
+        for qos in (0, 1, 2):
+            equal(old.publish("live", "now", qos=qos), 0)
+            equal([panel.next().payload, lamp.next().payload], [b"now"] * 2)
+        equal(lamp.subscribe("x", qos=1), [0x80])
+        check(new.publish("refused", "on", qos=1, retain=True) >= 0x80)
+        check(new.publish("refused", "on", qos=2) >= 0x80)
+        old.send(publish(0x33, "state", b"on"))
+        if not has_streams:
+            home.wait_log("are not stored")
+        equal(old.waiting(), [])  # it fails for a PUBACK
+        set_failing(home.disk, False)
+        old.expect(PUBACK)
+        wait_until(lambda: lamp.subscribe("x", qos=1) == [1])
+        lamp.goodbye()
+        old.publish("x", "queued", qos=1)
+        home.restart()
+        panel = home.device()
+        panel.subscribe("state")
+        equal([panel.next().payload, home.keeper("lamp").next().payload], [b"on", b"queued"])
+
+
+def case_the_disk_is_full_for_the_first_client():
+    check_a_failing_disk_confirms_nothing(SlowDisk.set_failing_writes, has_streams=False)
+
+
+def case_the_disk_fails_for_the_first_client():
+    check_a_failing_disk_confirms_nothing(SlowDisk.set_failing, has_streams=False)
+
+
+def case_the_disk_fails_after_the_first_client():
+    check_a_failing_disk_confirms_nothing(SlowDisk.set_failing, has_streams=True)
+
+
+def case_a_limit_that_a_failing_disk_hid_from_the_first_client_moves_sessions_to_memory():
+    account = "accounts { A { jetstream { max_streams: 2 }, users: [ { user: a, password: a } ] } }"
+    with Gated(f"{STORE}\nno_auth_user: a\n{account}") as home:
+        home.ready().disk.set_failing(True)
+        hub = home.device(version=5)
+        check(hub.publish("state", "on", qos=1, retain=True) >= 0x80)
+        home.disk.set_failing(False)
+        home.wait_log("are kept in memory only")
+        lamp = home.keeper("lamp")
+        equal([lamp.subscribe("x", qos=1), hub.publish("x", "on", qos=1), lamp.next().payload], [[1], 0, b"on"])
+
+
 def case_the_gate_shows_an_early_acknowledgement():
     with Gated(STORE.replace("{", '{ sync_interval: "2m",')) as home:
         home.keeper("lamp").subscribe("x", qos=1)

@@ -14,7 +14,7 @@ from functools import partial
 from tests.mqtt import device as mqtt
 from tests.support.server_process import PATIENCE_S, WebSocket, check, connected
 from tests.swarm.connection import RETRY_S, retries
-from tests.swarm.exemptions import Documented, Exemption, KnownDefect
+from tests.swarm.exemptions import Documented, Exemption
 from tests.swarm.ledger import label_of
 from tests.swarm.node import Node
 from tests.swarm.workload import Workload
@@ -25,7 +25,6 @@ SUBSCRIBE, UNSUBSCRIBE, PINGREQ = 8, 10, 12
 HALVED_QUEUE = Documented("GUARANTEES_APPENDIX.md#lost-mqtt-messages", "a full store shortens the largest queue")
 FULL_STORE_ORDER = Documented("GUARANTEES_APPENDIX.md#reordered-mqtt-messages", "a full store reorders messages")
 REPEATED = Documented("GUARANTEES_APPENDIX.md#duplicated-mqtt-messages", "a restart after a failed write repeats QoS 2")
-IN_MEMORY = KnownDefect("MQTT state stays in memory if a write fails while its streams are created")
 
 
 def frame(kind: int, packet_id: int, rest: bytes = b"") -> bytes:
@@ -58,8 +57,7 @@ class MqttPort:
 
     def check_storage(self) -> bool:
         """False if a restart may have lost all sessions and retained messages, so that further checks are void."""
-        return self.workload.expect(not self.node.has_logged("are kept in memory only"), "MQTT state is stored",
-                                    unless=IN_MEMORY if self.node.had_disk_fault else None)
+        return self.workload.expect(not self.node.has_logged("are kept in memory only"), "MQTT state is stored")
 
     def repeated_qos2(self) -> Exemption | None:
         return REPEATED if any(life.had_disk_fault and life.end for life in self.node.lives) else None

@@ -143,7 +143,9 @@ void Qos2Publishes::save(uint16_t packet_id) {
 
 void Qos2Publishes::on_saved(uint16_t packet_id, const Result<void>& result) {
   const bool is_v5 = device_.version() == Version::v5;
-  const bool insists = is_v5 ? awaits_stream(device_.api(), result) : !result.ok();
+  const bool insists = is_v5 ? awaits_stream(device_.api(), result) &&
+                                   !device_.mqtt_account().queues().lacks_streams()
+                             : !result.ok();
   if (!insists) device_.acknowledge(Packet::pubrec, packet_id, reason_of_write(result));
   if (insists)
     device_.api().in_a_second(

@@ -320,6 +320,10 @@ void Records::write_queued(JsApiClient& api, const std::shared_ptr<StoredPublish
   subject += publish->subject;
   bool& part = share == nullptr ? publish->to_queues : share->is_due;
   if (queues_.is_paused()) return part_done(api, publish, part, no_jetstream());
+  // No session has a queue yet, so nothing wants the copy.
+  if (queues_.lacks_streams() && queues_.is_kept() && !may_reach_stream(api, publish->subject) &&
+      !stream_exists(api.reactor().broker(), api.account().name, kQueueStream))
+    return part_done(api, publish, part, {});
   // The fsync of this write usually also covers the message in a user's stream, so such a write is never omitted.
   if (queues_.is_kept())
     return api.ask(
@@ -464,7 +468,8 @@ bool Records::wants_retry(const JsApiClient& api, const StoredPublish& publish) 
   if (!publish.acking_stream.empty() &&
       js::JsErr{publish.result.error().api_error} == js::JsErr::too_many_requests)
     return true;
-  return publish.insists ? is_retriable(publish.result) : awaits_stream(api, publish.result);
+  if (publish.insists) return is_retriable(publish.result);
+  return awaits_stream(api, publish.result) && !queues_.lacks_streams();
 }
 
 // Counts a message that has to wait for another attempt. False: `memory_limit` leaves no room for it. Its publisher is not

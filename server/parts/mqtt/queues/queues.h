@@ -48,6 +48,10 @@ class Queues {
   // [any thread] True while sessions create their queues in a recreated stream. No message may be queued meanwhile.
   bool is_paused() const { return paused_.load(std::memory_order_acquire); }
   void pause(bool on) { paused_.store(on, std::memory_order_release); }
+  // [any thread] True while a disk error keeps the account from getting its first streams. The sessions count as kept, and
+  // their writes fail. AccountStorage creates the streams.
+  bool lacks_streams() const { return lacks_streams_.load(std::memory_order_acquire); }
+  void set_lacks_streams(bool lacks) { lacks_streams_.store(lacks, std::memory_order_release); }
 
   // A name for a new queue of this client.
   static std::string new_name(std::string_view client_id);
@@ -86,7 +90,7 @@ class Queues {
   void acknowledge(JsApiClient& api, const std::string& name, uint64_t seq, Done done = nullptr);
 
  private:
-  std::atomic<bool> kept_{false}, paused_{false};
+  std::atomic<bool> kept_{false}, paused_{false}, lacks_streams_{false};
   std::atomic<uint8_t> remakes_{0};
   QueuePatterns patterns_;
   MemoryQueues memory_;

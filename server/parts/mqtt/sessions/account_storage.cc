@@ -17,7 +17,7 @@ AccountStorage::Conditions AccountStorage::conditions() const {
 }
 
 bool AccountStorage::is_current() const {
-  if (state_ == Loaded::failed || !waiting_.empty()) return false;
+  if (state_ == Loaded::failed || !waiting_.empty() || !refusal_.empty()) return false;
   if (!has_streams(broker_, realm_.account().name)) return state_ == Loaded::in_memory;
   return state_ == Loaded::kept || (state_ != Loaded::in_memory && tried_with_ == conditions());
 }
@@ -52,18 +52,32 @@ bool AccountStorage::is_loading() {
 void AccountStorage::begin() {
   Reactor& first = *broker_.reactors[0];
   if (realm_.is_retired(first)) return end();
+  LoadResult moved{Loaded::in_memory};
   {
     const std::lock_guard lock(mutex_);
     tried_with_ = conditions();
+    if (!refusal_.empty()) moved = {Loaded::refused, std::exchange(refusal_, {})};
   }
   const bool has_store = has_streams(broker_, realm_.account().name);
   if (state_ != Loaded::kept) {
     if (!has_store) return finish({Loaded::in_memory});
     return load_realm(realm_, first, memory_, [this](const LoadResult& result) { finish(result); });
   }
-  if (has_store) return finish({Loaded::kept, {}, memory_.has_all_retained});
+  if (has_store && moved.fault.empty()) return finish({Loaded::kept, {}, memory_.has_all_retained});
   memory_.left_store_ns = net::Loop::unix_ns();
-  move_to_memory(realm_, realm_.api(first), [this] { finish({Loaded::in_memory}); });
+  move_to_memory(realm_, realm_.api(first), [this, moved] { finish(moved); });
+}
+
+void AccountStorage::create_streams() {
+  if (std::exchange(is_creating_, true)) return;
+  create_missing_streams(realm_.api(*broker_.reactors[0]), [this](const Result<void>& result) {
+    is_creating_ = false;
+    disk_fault_ = result.error().text;
+    if (result.ok()) return realm_.queues().set_lacks_streams(false);
+    if (!is_loaded() || is_disk_fault(result) || is_busy_fault(result)) return;
+    const std::lock_guard lock(mutex_);
+    refusal_ = result.error().text;
+  });
 }
 
 void AccountStorage::finish(const LoadResult& result) {
@@ -74,6 +88,7 @@ void AccountStorage::finish(const LoadResult& result) {
     broker_.log.line(LogLevel::info, "MQTT sessions of account " + realm_.account().name +
                                          " have moved to JetStream");
   seconds_since_attempt_ = 0;
+  if (result.state != Loaded::kept) realm_.queues().set_lacks_streams(false);
   const bool is_ready = result.state != Loaded::failed;
   memory_.is_in_use = is_ready && result.state != Loaded::kept;
   if (result.state == Loaded::kept || result.state == Loaded::not_moved)
@@ -120,6 +135,7 @@ void AccountStorage::tend() {
   if (state_ == Loaded::refused && ++seconds_since_attempt_ >= kRetryS) allow_another_move();
   report_health();
   follow_account([] {});
+  if (realm_.queues().lacks_streams() && is_loaded()) create_streams();
 }
 
 void AccountStorage::end() {
@@ -128,7 +144,7 @@ void AccountStorage::end() {
 }
 
 void AccountStorage::report_health() {
-  std::string why = fault_;
+  std::string why = realm_.queues().lacks_streams() ? disk_fault_ : fault_;
   if (why.empty() && memory_.is_in_use && broker_.options.jetstream.enabled &&
       (!realm_.queues().memory().empty() || realm_.retained().has_client_messages()))
     why = "JetStream is not enabled for this account";

@@ -42,6 +42,7 @@ class AccountStorage {
   bool is_current() const;  // the caller holds the mutex
   void allow_another_move();
   void begin();
+  void create_streams();
   void finish(const LoadResult& result);
   void report_health();
 
@@ -52,10 +53,15 @@ class AccountStorage {
   std::string fault_;  // the error of the last attempt
   int seconds_since_attempt_ = 0;
   bool is_reported_ = false;
+  // While Queues::lacks_streams():
+  bool is_creating_ = false;
+  std::string disk_fault_;
 
   std::mutex mutex_;  // guards the members below; only the first reactor changes `state_`
   Loaded state_ = Loaded::failed;
   Conditions tried_with_;
+  std::string
+      refusal_;  // a limit has refused the lacking streams, so the state has to move to memory
   std::vector<std::pair<Reactor*, std::function<void(bool)>>> waiting_;
 };
 

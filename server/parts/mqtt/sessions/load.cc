@@ -57,6 +57,16 @@ std::string stream_json(const StreamSettings& stream, uint64_t first_seq) {
   return write_stream_config(config);
 }
 
+void create_streams_from(size_t which, JsApiClient& api, const JsApiClient::Done& done) {
+  if (which == std::size(kStreams)) return done({});
+  const std::string_view name = kStreams[which].name;
+  if (stream_exists(api.reactor().broker(), api.account().name, name))
+    return create_streams_from(which + 1, api, done);
+  create_stream(api, name, 0, [which, &api, done](const Result<void>& result) {
+    result.ok() ? create_streams_from(which + 1, api, done) : done(result);
+  });
+}
+
 class Loader : public std::enable_shared_from_this<Loader> {
  public:
   Loader(MqttAccount& realm, Reactor& reactor, const MemoryState& memory, LoadDone done)
@@ -68,19 +78,14 @@ class Loader : public std::enable_shared_from_this<Loader> {
         done_(std::move(done)),
         had_streams_(missing_stream(broker_, api_.account()).empty()) {}
 
-  void create(size_t which) {
-    if (which == std::size(kStreams)) {
-      if (!had_streams_ && !memory_.is_in_use) unstored_ = realm_.retained().find(">");
-      return convert_nats_streams(api_, realm_.records(),
-                                  [self = shared_from_this()] { self->read(0); });
-    }
-    const StreamSettings& stream = kStreams[which];
-    if (stream_exists(broker_, api_.account().name, stream.name)) return create(which + 1);
-    create_stream(api_, stream.name, 0,
-                  [self = shared_from_this(), which](const Result<void>& result) {
-                    if (result.ok()) return self->create(which + 1);
-                    self->not_created(kStreams[which].name, result);
-                  });
+  void begin(const Result<void>& created) {
+    // Clients that were served from memory would get confirmations for data that is not stored.
+    lacks_streams_ = !memory_.is_in_use && is_disk_fault(created) &&
+                     !stream_exists(broker_, api_.account().name, kQueueStream);
+    if (!created.ok() && !lacks_streams_) return not_created(created);
+    if (!had_streams_ && !memory_.is_in_use) unstored_ = realm_.retained().find(">");
+    if (lacks_streams_) return read(0);
+    convert_nats_streams(api_, realm_.records(), [self = shared_from_this()] { self->read(0); });
   }
 
  private:
@@ -91,10 +96,10 @@ class Loader : public std::enable_shared_from_this<Loader> {
     bool is_outdated = false;  // it does not name all copies, or nats-server has written it
   };
 
-  void not_created(std::string_view stream, const Result<void>& result) {
+  void not_created(const Result<void>& result) {
     const bool has_queues = stream_exists(broker_, api_.account().name, kQueueStream);
-    if (has_queues || (may_pass(result) && !is_lack_of_room(result)))
-      return fail(std::string(stream) + " cannot be created: " + result.error().text);
+    if (has_queues || is_busy_fault(result))
+      return fail("the $MQTT streams cannot be created: " + result.error().text);
     set_failure({});
     done_({Loaded::refused, result.error().text});
   }
@@ -114,6 +119,8 @@ class Loader : public std::enable_shared_from_this<Loader> {
 
   void read(size_t which) {
     if (which == kReadAtStart) return read_pubrels();
+    if (lacks_streams_ && !stream_exists(broker_, api_.account().name, kStreams[which].name))
+      return read(which + 1);
     read_all(
         {.stream = std::string(kStreams[which].name),
          .filter = std::string(kStreams[which].subjects),
@@ -391,6 +398,9 @@ class Loader : public std::enable_shared_from_this<Loader> {
 
   // Each session gets its queue back before a message can be published.
   void mend() {
+    // If sessions have had queues, $MQTT_msgs was deleted, and SessionMaintenance recreates it.
+    const auto has_queue = [](const auto& each) { return !each.second->consumer.empty(); };
+    realm_.queues().set_lacks_streams(lacks_streams_ && std::ranges::none_of(sessions_, has_queue));
     realm_.queues().be_kept();
     if (unloaded_ > 0)
       broker_.log.line(LogLevel::warning, "MQTT: " + std::to_string(unloaded_) +
@@ -514,6 +524,7 @@ class Loader : public std::enable_shared_from_this<Loader> {
   const MemoryState memory_;
   const LoadDone done_;
   const bool had_streams_;
+  bool lacks_streams_ = false;  // a disk error has prevented their creation
   MemoryCharge charge_{realm_.absent_owner(), MemoryKind::mqtt};           // of `sessions_`
   std::map<std::string, std::shared_ptr<Session>, std::less<>> sessions_;  // by hash
   std::map<std::string, std::string> releases_;            // by hash, as Records writes them
@@ -545,8 +556,23 @@ void create_stream(JsApiClient& api, std::string_view name, uint64_t first_seq,
   api.call(js::api::create_stream(name, stream_json(stream, first_seq)), std::move(done));
 }
 
+void create_missing_streams(JsApiClient& api, const JsApiClient::Done& done) {
+  create_streams_from(0, api, done);
+}
+
+bool is_disk_fault(const Result<void>& created) {
+  const js::Cause cause = cause_of(created);
+  return cause == js::Cause::full_disk || cause == js::Cause::disk_error;
+}
+
+bool is_busy_fault(const Result<void>& created) {
+  return may_pass(created) && !is_lack_of_room(created);
+}
+
 void load_realm(MqttAccount& realm, Reactor& reactor, const MemoryState& memory, LoadDone done) {
-  std::make_shared<Loader>(realm, reactor, memory, std::move(done))->create(0);
+  const auto loader = std::make_shared<Loader>(realm, reactor, memory, std::move(done));
+  create_missing_streams(realm.api(reactor),
+                         [loader](const Result<void>& created) { loader->begin(created); });
 }
 
 }  // namespace pipit::mqtt

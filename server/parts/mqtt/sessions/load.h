@@ -41,6 +41,12 @@ void load_realm(MqttAccount& realm, Reactor& reactor, const MemoryState& memory,
 
 // [a reactor] One of MQTT's streams that the account lacks, $MQTT_msgs before the others. Empty: none, or it has no JetStream.
 std::string_view missing_stream(const Broker& broker, const Account& account);
+// [the first reactor] Creates all missing streams, $MQTT_msgs last. `done` gets the first error, and may be called at once.
+void create_missing_streams(JsApiClient& api, const JsApiClient::Done& done);
+// True if a stream could not be created because the disk is full or fails.
+bool is_disk_fault(const Result<void>& created);
+// True if a stream could not be created because JetStream was busy or not ready.
+bool is_busy_fault(const Result<void>& created);
 // Creates one of MQTT's streams. `first_seq` is its first sequence, or 0 for the default.
 void create_stream(JsApiClient& api, std::string_view name, uint64_t first_seq,
                    JsApiClient::Done done);

@@ -100,7 +100,7 @@ void OpenSession::run_next() {
 
 // Waits while $MQTT_msgs is missing: SessionMaintenance recreates the stream, so the subscription need not be refused.
 void OpenSession::run_save(int patience_s) {
-  if (patience_s > 0 && realm_.is_loaded() &&
+  if (patience_s > 0 && realm_.is_loaded() && !realm_.queues().lacks_streams() &&
       missing_stream(reactor_.broker(), realm_.account()) == kQueueStream)
     return api().in_a_second(
         [self = shared_from_this(), patience_s] { self->run_save(patience_s - 1); });

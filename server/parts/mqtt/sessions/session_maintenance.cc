@@ -85,7 +85,7 @@ void SessionMaintenance::remake_streams() {
   if (realm_.storage().is_in_memory())
     for (const std::string& what : std::exchange(failures_, {}))
       broker_.incidents.set_failure(what, {});
-  if (is_remaking_ || !realm_.is_loaded()) return;
+  if (is_remaking_ || !realm_.is_loaded() || realm_.queues().lacks_streams()) return;
   const std::string_view stream = missing_stream(broker_, account_);
   awaits_saves_ = awaits_saves_ && realm_.sessions().has_outdated();
   if (awaits_saves_) realm_.have_devices_save();
