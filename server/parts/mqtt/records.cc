@@ -278,14 +278,16 @@ void Records::store(JsApiClient& api, const std::shared_ptr<StoredPublish>& publ
     if (share.is_due) write_queued(api, publish, &share);
 }
 
-// Also true for subjects such as $KV and for those that another account imports, which StreamSubjects does not cover.
-bool Records::may_reach_stream(JsApiClient& api, std::string_view subject) {
+// Excludes `acking_stream`. Also true for subjects such as $KV and for those that another account imports, which StreamSubjects does not cover.
+bool Records::may_reach_stream(JsApiClient& api, const StoredPublish& publish) {
+  const std::string_view subject = publish.subject;
   Reactor& reactor = api.reactor();
   proto::Message message;
   message.subject = subject;
-  if (subject.starts_with('$') ||
-      stream_subjects(reactor.index())
-          .take(reactor.broker(), api.account(), message, reactor.now_ns()))
+  if (publish.acking_stream.empty() &&
+      (subject.starts_with('$') ||
+       stream_subjects(reactor.index())
+           .take(reactor.broker(), api.account(), message, reactor.now_ns())))
     return true;
   if (&api.account() == &reactor.broker().accounts.global()) return false;  // it has no exports
   const auto is_of_importer = [](const router::SubRef& ref) {
@@ -320,18 +322,20 @@ void Records::write_queued(JsApiClient& api, const std::shared_ptr<StoredPublish
   subject += publish->subject;
   bool& part = share == nullptr ? publish->to_queues : share->is_due;
   if (queues_.is_paused()) return part_done(api, publish, part, no_jetstream());
+  // The fsync of this write usually also covers the message in a user's stream, so it is omitted only if that stream
+  // acknowledges the message itself.
+  const bool is_optional = queues_.is_kept() && !may_reach_stream(api, *publish);
   // No session has a queue yet, so nothing wants the copy.
-  if (queues_.lacks_streams() && queues_.is_kept() && !may_reach_stream(api, publish->subject) &&
+  if (is_optional && queues_.lacks_streams() &&
       !stream_exists(api.reactor().broker(), api.account().name, kQueueStream))
     return part_done(api, publish, part, {});
-  // The fsync of this write usually also covers the message in a user's stream, so such a write is never omitted.
   if (queues_.is_kept())
     return api.ask(
         subject, headers, message.body(), api.patience_ns(),
         [this, &api, publish, &part](const JsApiClient::Answer* answer) {
           part_done(api, publish, part, result_of(answer));
         },
-        may_reach_stream(api, publish->subject) ? std::string_view() : kOnlyIfWanted);
+        is_optional ? kOnlyIfWanted : std::string_view());
   const Options& options = api.reactor().settings().options;
   queued_(queues_.memory().add(
       std::string_view(subject).substr(kQueueSubjects.size()), headers, message.body(),

@@ -157,7 +157,7 @@ class Records {
 
  private:
   void note(const Result<void>& result);
-  bool may_reach_stream(JsApiClient& api, std::string_view subject);
+  bool may_reach_stream(JsApiClient& api, const StoredPublish& publish);
   // `share`: null for the copy that all other subscriptions have in common.
   void write_queued(JsApiClient& api, const std::shared_ptr<StoredPublish>& publish, Share* share);
   void write_to_outbox(JsApiClient& api, const std::shared_ptr<StoredPublish>& publish,
