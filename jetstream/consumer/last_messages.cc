@@ -46,7 +46,7 @@ void LastMessages::erase(store::SequenceRange range) {
 Result<void> LastMessages::update(const StreamSetup& stream, store::Patience patience) {
   constexpr size_t kCheckedAtOnce = 1024;
   if (size_ == 0) return {};
-  const auto removed = stream.store->removed_since(stream.id, removals_,
+  const auto removed = stream.store->removed_since(stream.id, {}, removals_,
                                                    {(*seqs_)[first_], seqs_->back()}, SIZE_MAX);
   if (!removed) return removed.error();
   if (removed.value().ranges) {

@@ -57,7 +57,7 @@ MessageFeed::Step MessageFeed::read(const StreamSetup& stream, const ConsumerFil
   const auto state = recent.committed(stream);
   if (!state) return Step::at_end;
   const uint64_t committed = state.value().last_seq;
-  apply_removals(stream, recent, state.value(), next_);
+  apply_removals(stream, filter, recent, state.value(), next_);
   // Skip the removed front of the stream.
   next_ = std::max(next_, state.value().first_seq);
   const uint64_t from = next_;
@@ -71,7 +71,7 @@ MessageFeed::Step MessageFeed::read(const StreamSetup& stream, const ConsumerFil
   if (!lasts_ && next_ > committed) return Step::at_end;
   // The search does not check the sequences that were skipped here.
   if (const auto after = recent.committed(stream))
-    apply_removals(stream, recent, after.value(), from);
+    apply_removals(stream, filter, recent, after.value(), from);
   return Step::search;
 }
 
@@ -120,7 +120,7 @@ void MessageFeed::check(const StreamSetup& stream, const ConsumerFilter& filter,
   auto state = recent.committed(stream);
   if (!state) return;
   const size_t before = held();
-  apply_removals(stream, recent, state.value(), from);
+  apply_removals(stream, filter, recent, state.value(), from);
   // The replacement of a dropped message may be newer than `state`.
   if (held() < before) state = recent.committed(stream);
   if (!state) return;
@@ -132,13 +132,14 @@ void MessageFeed::check(const StreamSetup& stream, const ConsumerFilter& filter,
   }
 }
 
-// Acknowledged messages precede `from`, so their removal causes no recount.
-void MessageFeed::apply_removals(const StreamSetup& stream, RecentMessages& recent,
-                                 const store::CommittedState& state, uint64_t from) {
+// Acknowledgements cause no recount: the messages precede `from`, or have the subjects of other consumers.
+void MessageFeed::apply_removals(const StreamSetup& stream, const ConsumerFilter& filter,
+                                 RecentMessages& recent, const store::CommittedState& state,
+                                 uint64_t from) {
   if (state.removals == removals_) return;
   const bool has_ahead = !lasts_ && !is_empty();
   if ((has_ahead || (is_counted_ && backlog_ > 0)) && from < state.gapless_from &&
-      may_have_lost(stream, removals_, {from, counted_})) {
+      may_have_lost(stream, filter.for_store(), removals_, {from, counted_})) {
     if (backlog_ > 0) is_counted_ = false;
     if (has_ahead && !drop_removed_ahead(stream, recent)) return;
   }

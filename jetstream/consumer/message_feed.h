@@ -3,7 +3,7 @@
 // the disk, or to skip many messages of other subjects.
 //
 // The pending messages are those that the feed holds, and the backlog after them. The store counts that backlog, and counts it
-// again whenever it has removed a message from the feed's position on. In between, the feed only adds new messages and subtracts
+// again whenever it has removed a match from the feed's position on. In between, the feed only adds new messages and subtracts
 // those that it reads.
 //
 // Clients treat a pending count of 0 as the end of a listing. So the feed always reads first and counts afterwards: if it has
@@ -111,8 +111,8 @@ class MessageFeed {
   void read_lasts(const StreamSetup& stream, size_t most, RecentMessages& recent);
   void check(const StreamSetup& stream, const ConsumerFilter& filter, RecentMessages& recent,
              uint64_t from);
-  void apply_removals(const StreamSetup& stream, RecentMessages& recent,
-                      const store::CommittedState& state, uint64_t from);
+  void apply_removals(const StreamSetup& stream, const ConsumerFilter& filter,
+                      RecentMessages& recent, const store::CommittedState& state, uint64_t from);
   bool drop_removed_ahead(const StreamSetup& stream, RecentMessages& recent);
   void drop_ahead(const std::vector<uint64_t>& removed);
   void drop_erased_lasts();

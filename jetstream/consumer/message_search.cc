@@ -163,7 +163,8 @@ Result<store::Counted> count_rest(const StreamSetup& stream, const MessageSearch
   const std::optional<store::Counted>& before = search.backlog;
   const uint64_t read = search.lasts ? 0 : found.messages.size();
   if (!before || found.next > before->through || found.missed || before->messages < read ||
-      may_have_lost(stream, before->removals, {search.from, before->through}))
+      may_have_lost(stream, search.filter->for_store(), before->removals,
+                    {search.from, before->through}))
     return search.filter->count(*stream.store, stream.id, found.next);
   // This count covers only new messages, so it must not replace the filter's running count.
   auto counted = stream.store->count(stream.id, search.filter->for_store(), before->through + 1);
@@ -267,8 +268,9 @@ store::RemovedMessages find_removed_on_disk(const StreamSetup& stream,
   return found;
 }
 
-bool may_have_lost(const StreamSetup& stream, uint64_t since, store::SequenceRange range) {
-  const auto removed = stream.store->removed_since(stream.id, since, range, 0);
+bool may_have_lost(const StreamSetup& stream, const store::SubjectFilter& filter, uint64_t since,
+                   store::SequenceRange range) {
+  const auto removed = stream.store->removed_since(stream.id, filter, since, range, 0);
   return !removed || !removed.value().ranges;
 }
 

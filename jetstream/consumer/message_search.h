@@ -52,7 +52,8 @@ FoundMessages find_messages(const StreamSetup& stream, const MessageSearch& sear
 // Store::find_removed() for a thread that may wait. `unknown` has the sequences whose index the disk could not read.
 store::RemovedMessages find_removed_on_disk(const StreamSetup& stream,
                                             const std::vector<uint64_t>& seqs);
-// [any thread] False if the store knows that it has removed nothing in `range` since CommittedState::removals was `since`.
-bool may_have_lost(const StreamSetup& stream, uint64_t since, store::SequenceRange range);
+// [any thread] False if the store knows that it has removed no match in `range` since CommittedState::removals was `since`.
+bool may_have_lost(const StreamSetup& stream, const store::SubjectFilter& filter, uint64_t since,
+                   store::SequenceRange range);
 
 }  // namespace pipit::js

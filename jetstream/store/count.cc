@@ -38,6 +38,27 @@ uint64_t length_of(SequenceRange range) {
   return range.first > range.last ? 0 : range.last - range.first + 1;
 }
 
+// False if the index has an entry of another subject for each sequence of the range. It does not wait for the disk.
+bool may_take_any(State& state, StreamId id, const SubjectFilter& filter, SequenceRange range) {
+  const Stream* const stream = state.find(id);
+  if (stream == nullptr) return true;
+  uint64_t seq = range.first;
+  for (size_t i = stream->part_at(seq); i < stream->parts.size() && seq <= range.last; ++i) {
+    const Part& part = *stream->parts[i];
+    if (part.is_bare(View::committed)) return true;
+    const auto index = state.index(part, id, Patience::now).value_or(nullptr);
+    if (!index) return true;
+    for (uint32_t at = index->lower_bound(seq).value_or(index->size());
+         at < index->size() && seq <= range.last; ++at, ++seq) {
+      const auto entry = index->entry(at);
+      if (!entry || entry.value().seq != seq || entry.value().subject == kNone) return true;
+      const auto subject = index->subject_of(entry.value());
+      if (!subject || is_taken(filter, subject.value())) return true;
+    }
+  }
+  return seq <= range.last;
+}
+
 // Builds the subtotals of a count, from its first sequence upwards.
 class CountBuilder {
  public:
@@ -241,14 +262,28 @@ Result<FileSnapshot::Tally> FileSnapshot::count_entries(const SubjectFilter& fil
   return tally;
 }
 
-Result<RemovedRanges> FileStore::removed_since(StreamId id, uint64_t since, SequenceRange within,
-                                               size_t most) {
+Result<RemovedRanges> FileStore::removed_since(StreamId id, const SubjectFilter& filter,
+                                               uint64_t since, SequenceRange within, size_t most) {
   const std::lock_guard lock(mutex_);
   auto found = stream_of(id);
   if (!found) return found.take_error();
-  Stream& stream = *found.value();
-  stream.removals.begin(stream.messages);
-  return RemovedRanges{stream.removals.count(), stream.removals.find(since, within, most)};
+  RemovalLog& log = found.value()->removals;
+  log.begin(found.value()->messages);
+  if (is_unfiltered(filter)) return RemovedRanges{log.count(), log.find(since, within, most)};
+  RemovedRanges removed{log.count(), {}};
+  const auto all = log.find(since, within, std::max<uint64_t>(most, kAtOnceMessages));
+  if (!all) return removed;
+  uint64_t messages = 0;
+  for (const SequenceRange& range : *all) messages += length_of(range);
+  std::vector<SequenceRange> ranges;
+  for (const SequenceRange& range : *all) {
+    if (messages > kAtOnceMessages || may_take_any(state_, id, filter, range))
+      ranges.push_back(range);
+    if (ranges.size() > most) return removed;
+    mutex_.give_way();
+  }
+  removed.ranges = std::move(ranges);
+  return removed;
 }
 
 Result<Counted> FileStore::count_again(StreamId id, const SubjectFilter& filter, uint64_t from,

@@ -10,6 +10,14 @@
 #include "jetstream/store/refusals.h"
 
 namespace pipit::js::store {
+namespace {
+
+bool is_wanted_by(const SubjectFilter& filter, std::string_view subject) {
+  return filter.literal.empty() ? !filter.matches || filter.matches(subject)
+                                : subject == filter.literal;
+}
+
+}  // namespace
 
 class MemoryStore::Hold {
  public:
@@ -148,7 +156,8 @@ Result<CommittedState> MemoryStore::committed(StreamId id, Patience) {
                         .removals = stream->removals};
 }
 
-Result<RemovedRanges> MemoryStore::removed_since(StreamId id, uint64_t since, SequenceRange within,
+Result<RemovedRanges> MemoryStore::removed_since(StreamId id, const SubjectFilter& filter,
+                                                 uint64_t since, SequenceRange within,
                                                  size_t most) {
   constexpr uint64_t kMaxVisited = 65536;  // publishers wait for the stream's lock
   auto held = hold(id);
@@ -157,8 +166,10 @@ Result<RemovedRanges> MemoryStore::removed_since(StreamId id, uint64_t since, Se
   if (stream->messages.size() > MemoryStream::kShortBacklog)
     stream->removed_lately.begin(stream->removals, stream->messages.size(), stream->bytes);
   std::vector<SequenceRange> ranges;
-  const auto add = [&](uint64_t seq, std::string_view) {
-    if (seq >= within.first && seq <= within.last && ranges.size() <= most)
+  uint64_t tested = 0;
+  const auto add = [&](uint64_t seq, std::string_view subject) {
+    if (seq < within.first || seq > within.last || ranges.size() > most) return;
+    if (++tested > MemoryStream::kCountStep || is_wanted_by(filter, subject))
       ranges.push_back({seq, seq});
   };
   RemovedRanges found{stream->removals, {}};
@@ -379,10 +390,8 @@ Result<Counted> MemoryStore::count_again(StreamId id, const SubjectFilter& filte
           now.removals == stream->removals && now.from == from && now.through == stream->last_seq;
     }
     if (!changes || (patience == Patience::now && !is_current)) break;
-    now.messages += static_cast<uint64_t>(changes->sum([&filter](std::string_view subject) {
-      return filter.literal.empty() ? !filter.matches || filter.matches(subject)
-                                    : subject == filter.literal;
-    }));
+    now.messages += static_cast<uint64_t>(changes->sum(
+        [&filter](std::string_view subject) { return is_wanted_by(filter, subject); }));
     if (is_current) return now;
   }
   if (patience == Patience::now && !is_cheap) return too_slow();

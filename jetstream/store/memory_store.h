@@ -58,8 +58,8 @@ class MemoryStore final : public Store {
   Result<std::vector<uint64_t>> list(StreamId id, const SubjectFilter& filter, uint64_t seq,
                                      size_t most, Patience patience = Patience::wait) override;
   Result<RemovedMessages> find_removed(StreamId id, std::span<const uint64_t> seqs) override;
-  Result<RemovedRanges> removed_since(StreamId id, uint64_t since, SequenceRange within,
-                                      size_t most) override;
+  Result<RemovedRanges> removed_since(StreamId id, const SubjectFilter& filter, uint64_t since,
+                                      SequenceRange within, size_t most) override;
   Lookup<StoredMessage> last(StreamId id, std::string_view subject) override;
   Lookup<StoredMessage> read_now(StreamId id, uint64_t seq) override { return read(id, seq); }
   Lookup<StoredMessage> last_now(StreamId id, std::string_view subject) override {

@@ -358,7 +358,9 @@ class Store {
   virtual Result<RemovedMessages> find_removed(StreamId id, std::span<const uint64_t> seqs) = 0;
   // The sequences of `within` that readers have lost since CommittedState::removals was `since`, in at most `most` ranges. The
   // store records a bounded number of removals after each call. It does not wait for the disk.
-  virtual Result<RemovedRanges> removed_since(StreamId id, uint64_t since, SequenceRange within,
+  // It omits messages that `filter` does not take, as far as it finds their subjects in memory and with bounded work.
+  virtual Result<RemovedRanges> removed_since(StreamId id, const SubjectFilter& filter,
+                                              uint64_t since, SequenceRange within,
                                               size_t most) = 0;
   // The newest message of a subject.
   virtual Lookup<StoredMessage> last(StreamId id, std::string_view subject) = 0;

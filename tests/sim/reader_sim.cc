@@ -73,9 +73,9 @@ class RacingStore final : public store::StoreProxy {
   Result<store::RemovedMessages> find_removed(Id id, std::span<const uint64_t> seqs) override {
     return race_(), StoreProxy::find_removed(id, seqs);
   }
-  Result<store::RemovedRanges> removed_since(Id id, uint64_t since, store::SequenceRange within,
-                                             size_t most) override {
-    return race_(), StoreProxy::removed_since(id, since, within, most);
+  Result<store::RemovedRanges> removed_since(Id id, Filter filter, uint64_t since,
+                                             store::SequenceRange within, size_t most) override {
+    return race_(), StoreProxy::removed_since(id, filter, since, within, most);
   }
 
  private:

@@ -27,7 +27,7 @@ class StoreProxy : public Store {
   PIPIT_PASS(StreamState, state, (Id a), (a))
   PIPIT_PASS(CommittedState, committed, (Id a, Patience b = Patience::now), (a, b))
   PIPIT_PASS(RemovedMessages, find_removed, (Id a, std::span<const uint64_t> b), (a, b))
-  PIPIT_PASS(RemovedRanges, removed_since, (Id a, uint64_t b, SequenceRange c, size_t d), (a, b, c, d))
+  PIPIT_PASS(RemovedRanges, removed_since, (Id a, Filter b, uint64_t c, SequenceRange d, size_t e), (a, b, c, d, e))
   PIPIT_PASS(void, count_bytes, (Id a, std::atomic<uint64_t>* b), (a, b))
   PIPIT_PASS(Ranges, lost, (Id a), (a))
   PIPIT_PASS(uint64_t, subject_count, (Id a), (a))

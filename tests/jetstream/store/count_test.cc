@@ -180,6 +180,29 @@ TEST_CASE_TEMPLATE("a running count equals a recount after each kind of removal"
   }
 }
 
+TEST_CASE_TEMPLATE("the removals of other subjects are left out, and never a match", Kind, KINDS) {
+  Fixture<Kind> f;
+  f.make();
+  for (int seq = 1; seq <= 600; ++seq) f.add(seq % 100 == 0 ? "mine" : "other");
+  f.settle();
+  const uint64_t since = f.store->removed_since(f.id, {}, 0, {}, 0).value().removals;
+  const auto has_lost = [&](std::string_view subject, SequenceRange within) {
+    return !f.store->removed_since(f.id, {subject, {}}, since, within, 0).value().ranges;
+  };
+  for (const SequenceRange range : {SequenceRange{7, 7}, {101, 103}, {298, 301}})
+    REQUIRE(f.store->remove(f.id, range, false).ok());
+  f.settle();
+  CHECK(!has_lost("mine", {1, 299}));
+  CHECK(!has_lost("mine", {301, 600}));
+  CHECK(has_lost("mine", {1, 300}));
+  CHECK(has_lost("other", {1, 7}));
+  CHECK(has_lost({}, {1, 7}));
+  // A rewrite drops the index entries of these.
+  REQUIRE(f.store->remove(f.id, {2, 598}, true).ok());
+  f.settle();
+  CHECK(has_lost("mine", {500, 500}));
+}
+
 // Returns how many subjects the update of a count tests after the removal of two in three messages, up to `last`.
 template <class Kind>
 uint64_t cost_of_update(uint64_t backlog, uint64_t last) {
