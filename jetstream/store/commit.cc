@@ -411,6 +411,8 @@ Ticket FileStore::fail_all(const WriteFailure& failure) {
   health_.failed(failure.error, refused_bytes);
   for (; !pending_.empty(); pending_.pop_back()) {
     Batch& batch = pending_.back();
+    for (const UndoStep& step : batch.undo)
+      if (step.kind == UndoStep::Kind::create) failed_creations_.insert({step.stream, step.stream});
     state_.take_back(batch.undo);
     records_ = batch.records_before;
     // Numbers rise also over batches that failed; those of a segment never begun do not count.

@@ -69,7 +69,11 @@ Result<Stream*> FileStore::stream_of(StreamId id) {
   Stream* const stream = state_.find(id);
   if (stream != nullptr) [[likely]]
     return stream;
-  return state_.dropping.contains(id) ? being_deleted() : no_such_stream();
+  if (state_.dropping.contains(id)) return being_deleted();
+  Error error = no_such_stream();
+  // Internal streams are used before their creation commits, and clients do not know of them.
+  if (failed_creations_.contains(id)) error.text = health_.cause().text;
+  return error;
 }
 
 Result<void> FileStore::admit(size_t bytes) {

@@ -574,6 +574,7 @@ class FileStore final : public Store {
   bool may_have_damaged_files_ = true;
   Ticket written_ = 0, durable_ = 0;
   Commits commits_;
+  SequenceSet failed_creations_;  // the ids of streams whose creation was taken back
 };
 
 }  // namespace pipit::js::store

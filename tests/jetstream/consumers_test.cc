@@ -178,6 +178,24 @@ TEST_CASE(
   }
 }
 
+TEST_CASE("a first consumer gets the disk's error if the creation of its log has failed") {
+  sim::SimVfs vfs{1};
+  sim::SimClock system;
+  Process process(vfs, system);
+  process.turns();
+  ConsumerConfig config;
+  config.name = config.durable_name = "c";
+  const ConsumerRef consumer =
+      process.setup->consumers->make(config, 0, ConsumerLog::open(*process.setup).value());
+  vfs.strike(vfs.calls() + 1, sim::SimVfs::Fault::off);
+  (void)process.files->turn();
+  const std::string cause = process.files->fault().value_or(Error()).text;
+  REQUIRE(!cause.empty());
+  const auto added = process.consumers().add(consumer, {});
+  REQUIRE(!added.ok());
+  CHECK(added.error().text == cause);
+}
+
 // A consumer looks whether there are messages, and then whether somebody still waits for them. The
 // commit, on a thread of its own, may come between the two.
 TEST_CASE("a message that is committed while its consumer finds nothing new is delivered") {
