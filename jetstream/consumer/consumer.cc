@@ -68,7 +68,7 @@ void Consumer::update(ConsumerRef setup) {
   has_permit_ = !setup_->permit().empty();
   // With the old filters, the feed may have skipped messages that the new filters match.
   if (filters) {
-    feed_.refilter(place().stream + 1);
+    feed_.refilter(filter_ref(), place().stream + 1);
     proven_from_ = feed_.next_seq();
     // A work queue keeps skipped jobs in any case, and the next start delivers them.
     is_refiltered_ = world_.stream().config.retention != Retention::workqueue;

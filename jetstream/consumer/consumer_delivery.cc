@@ -102,10 +102,6 @@ Consumer::Stop Consumer::deliver() {
     if (stop != Stop::budget) return stop;
     if (!is_new && !held) continue;
     const store::MessageView* const message = is_new ? feed_.front().get() : held.get();
-    if (is_new && feed_.lasts() != nullptr && !filter().takes(message->subject)) {
-      feed_.pop();  // earlier filters selected this message
-      continue;
-    }
     if (is_new && jobs_ && jobs_->hold(*message, turn_at_)) {
       bytes += message->headers.size() + message->payload.size();
       feed_.pop();
@@ -128,7 +124,7 @@ Consumer::Stop Consumer::deliver() {
 
 // A delivery that is not from the feed also states the number of pending messages.
 bool Consumer::waits_for_count() {
-  if (searching_) return !feed_.is_counted();
+  if (searching_) return true;  // the feed cannot look at the stream meanwhile
   if (feed_.update(world_.stream(), filter(), world_.recent())) return false;
   search(feed_.search(0));
   return true;

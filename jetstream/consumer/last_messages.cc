@@ -43,13 +43,38 @@ void LastMessages::erase(store::SequenceRange range) {
   while (first_ < seqs.size() && is_erased_[first_]) ++first_;
 }
 
+void LastMessages::restrict_to(std::shared_ptr<const ConsumerFilter> filter) {
+  filter_ = std::move(filter);
+}
+
+// Erases the gaps between the filter's matches, and so also the removed messages.
+Result<void> LastMessages::apply_filter(const StreamSetup& stream) {
+  constexpr size_t kListedAtOnce = 4096;
+  for (size_t at = first_; at < seqs_->size();) {
+    uint64_t from = (*seqs_)[at];
+    const auto matches = stream.store->list(stream.id, filter_->for_store(), from, kListedAtOnce);
+    if (!matches) return matches.error();
+    for (const uint64_t seq : matches.value()) erase({std::exchange(from, seq + 1), seq - 1});
+    if (matches.value().size() < kListedAtOnce) {
+      erase({from, UINT64_MAX});
+      break;
+    }
+    at = index_of(from);
+  }
+  filter_.reset();
+  return {};
+}
+
 Result<void> LastMessages::update(const StreamSetup& stream, store::Patience patience) {
   constexpr size_t kCheckedAtOnce = 1024;
   if (size_ == 0) return {};
   const auto removed = stream.store->removed_since(stream.id, {}, removals_,
                                                    {(*seqs_)[first_], seqs_->back()}, SIZE_MAX);
   if (!removed) return removed.error();
-  if (removed.value().ranges) {
+  if (filter_) {
+    if (patience == store::Patience::now) return store::too_slow();
+    PIPIT_TRY(apply_filter(stream));
+  } else if (removed.value().ranges) {
     for (const store::SequenceRange& range : *removed.value().ranges) erase(range);
   } else {
     if (patience == store::Patience::now && size_ > kCheckedAtOnce) return store::too_slow();

@@ -95,6 +95,7 @@ void MessageFeed::read_lasts(const StreamSetup& stream, size_t most, RecentMessa
 
 void MessageFeed::read_near(const StreamSetup& stream, const ConsumerFilter& filter, size_t most,
                             RecentMessages& recent, uint64_t committed) {
+  unfiltered_lasts_.reset();
   size_t bytes = 0;
   // Reads one extra message, to learn whether the last requested one is the final one.
   for (uint64_t looked = 0; next_ <= committed && ahead_.size() <= most; ++looked, ++next_) {
@@ -127,7 +128,6 @@ void MessageFeed::check(const StreamSetup& stream, const ConsumerFilter& filter,
   if (has_current_lasts) {
     count_ = std::max(count_, count_backlog(stream, filter, recent, state.value()));
   } else {
-    is_counted_ = false;  // redeliveries wait for the search, too
     drop_removed_ahead(stream, recent);
   }
 }
@@ -259,6 +259,7 @@ MessageSearch MessageFeed::search(size_t most) {
   search.counts = true;
   if (is_counted_) search.backlog = {backlog_, counted_, next_, removals_};
   if (lasts_) search.lasts = *lasts_;
+  if (!lasts_ && search.most > 0) unfiltered_lasts_.reset();
   return search;
 }
 
@@ -282,14 +283,21 @@ void MessageFeed::found(FoundMessages found) {
 void MessageFeed::pop() {
   if (lasts_) {
     lasts_->erase({0, front()->seq});
+    if (unfiltered_lasts_) unfiltered_lasts_->erase({0, front()->seq});
     if (lasts_->size() == 0) lasts_.reset();
   }
   ++ahead_at_;
 }
 
-void MessageFeed::refilter(uint64_t seq) {
+void MessageFeed::refilter(std::shared_ptr<const ConsumerFilter> filter, uint64_t seq) {
   rest();
-  if (!lasts_) *this = MessageFeed(seq);
+  if (!unfiltered_lasts_) unfiltered_lasts_ = std::move(lasts_);
+  if (unfiltered_lasts_ && unfiltered_lasts_->size() > 0) {
+    lasts_ = std::make_unique<LastMessages>(*unfiltered_lasts_);
+    lasts_->restrict_to(std::move(filter));
+  } else {
+    *this = MessageFeed(seq);
+  }
   is_counted_ = false;
   end_batch();
 }

@@ -59,7 +59,6 @@ class MessageFeed {
   // waiting() is the number of undelivered messages. pending() excludes front().
   uint64_t waiting() const { return held() + backlog_; }
   uint64_t pending() const { return waiting() - 1; }
-  bool is_counted() const { return is_counted_; }
 
   // After Step::at_end: supplies the next matching message from `recent`, so that the feed need not read it.
   // Returns false if the read-ahead is full; step() then finds the message.
@@ -71,11 +70,11 @@ class MessageFeed {
     counted_ = std::max(counted_, through);
   }
 
-  // The filter has changed. The messages of last_per_subject that are left still come first; without any it continues at `seq`.
-  void refilter(uint64_t seq);
+  // The filter has changed. If messages of last_per_subject are left, those that match come first; otherwise it continues at `seq`.
+  void refilter(std::shared_ptr<const ConsumerFilter> filter, uint64_t seq);
   // The undelivered initial messages of last_per_subject, which include front(). Null: there are none.
   const LastMessages* lasts() const { return lasts_.get(); }
-  // Drops those that the stream has removed. False: that needs a search.
+  // Drops those that the stream has removed, or that a new filter excludes. False: that needs a search.
   bool update_lasts(const StreamSetup& stream);
 
   // Drops the messages that were read ahead. The next step() reads them again, if they still exist.
@@ -85,7 +84,10 @@ class MessageFeed {
 
   // Heap memory: the bytes that rest() frees, and the remainder.
   size_t ahead_bytes() const { return ahead_bytes_; }
-  size_t memory_bytes() const { return lasts_ ? lasts_->memory_bytes() : 0; }
+  size_t memory_bytes() const {
+    const auto& list = lasts_ ? lasts_ : unfiltered_lasts_;  // the two share their sequences
+    return list ? list->memory_bytes() : 0;
+  }
 
   // For reports: the first undelivered sequence, and the number of last_per_subject messages that
   // precede it.
@@ -122,6 +124,8 @@ class MessageFeed {
 
   uint64_t next_;                        // the first sequence that was not examined
   std::unique_ptr<LastMessages> lasts_;  // never empty; while it exists, `ahead_` is read from it
+  // After refilter(): `lasts_` and those that the filter excludes, until the feed has passed them. A failed update needs them back.
+  std::unique_ptr<LastMessages> unfiltered_lasts_;
   std::vector<MessageRef> ahead_;
   uint64_t backlog_ = 0, counted_ = 0;  // the matching messages from `next_` to `counted_`
   uint64_t removals_ = 0;               // the CommittedState::removals that the feed has applied

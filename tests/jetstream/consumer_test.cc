@@ -9,6 +9,7 @@
 
 #include "jetstream/config/settings.h"
 #include "jetstream/store/memory_store.h"
+#include "protocol/jetstream/ack_subject.h"
 
 namespace consumer_test {
 
@@ -33,8 +34,9 @@ struct Fixture : Consumer::World {
   RecentMessages messages;
   Instant at{kStart};
   int searches = 0;
-  MessageSearch searched;         // the latest one
-  std::vector<std::string> told;  // "SUBJECT HEADERS"
+  std::vector<std::string> counts;  // "SUBJECT PENDING" of each delivery
+  MessageSearch searched;           // the latest one
+  std::vector<std::string> told;    // "SUBJECT HEADERS"
 
   Fixture() {
     server.new_id = [] { return "ID"; };
@@ -51,6 +53,8 @@ struct Fixture : Consumer::World {
   void publish(const HostMessage& message) override {
     told.push_back(std::string(message.to.empty() ? message.subject : message.to) + ' ' +
                    std::string(message.headers));
+    if (const auto place = parse_ack_subject(message.reply))
+      counts.push_back(std::string(message.subject) + ' ' + std::to_string(place->pending));
   }
   bool is_heard(std::string_view) override { return true; }
   RecentMessages& recent() override { return messages; }
@@ -168,6 +172,95 @@ TEST_CASE_FIXTURE(Fixture, "a request that does not wait ends, however fast othe
   }
   REQUIRE(told.size() == 2);
   CHECK(told.back() == "second NATS/1.0 404 No Messages\r\n\r\n");
+}
+
+struct Counting : Fixture {
+  ConsumerConfig config;
+  std::unique_ptr<Consumer> consumer;
+
+  void append(std::string_view subject, int count = 1) {
+    for (int i = 0; i < count; ++i) REQUIRE(store.append(setup.id, {subject, {}, "x"}).ok());
+  }
+  ConsumerRef with_filter(std::string filter) {
+    config.filter_subject = std::move(filter);
+    return std::make_shared<ConsumerSetup>(config, 0, 0);
+  }
+  void start(std::string filter) {
+    config.name = "c";
+    config.ack_policy = AckPolicy::explicitly;
+    config.ack_wait_ns = 1'000'000'000;
+    config.max_deliver = -1;
+    config.max_waiting = 512;
+    const ConsumerRef made = with_filter(std::move(filter));
+    consumer = std::make_unique<Consumer>(*this, made, DeliveryState(config.ack_policy, 1),
+                                          MessageFeed(find_start(setup, config).value()));
+  }
+  void finish_searches() {
+    for (; searches > 0; --searches) {
+      consumer->found(find_messages(setup, searched), consumer->searches());
+      consumer->run();
+    }
+  }
+  void pull(int batch) {
+    consumer->pull("r", std::to_string(batch));
+    consumer->run();
+  }
+};
+
+TEST_CASE_FIXTURE(Counting, "only the removal of a match makes a consumer count again") {
+  append("a", 300);
+  append("b", 300);
+  start("a");
+  REQUIRE(store.remove(setup.id, {400, 500}, false).ok());
+  pull(1);
+  CHECK(searches == 0);
+  CHECK(consumer->setup().filter().latest_count().through == 0);
+  REQUIRE(store.remove(setup.id, {301, 310}, false).ok());
+  pull(1);
+  finish_searches();
+  CHECK(counts == Told{"a 300", "a 298"});
+}
+
+TEST_CASE_FIXTURE(Counting, "a redelivery that becomes due during a search has the current count") {
+  append("b", 1000);
+  append("a", 3);
+  start("a");
+  pull(2);
+  REQUIRE(searches == 1);
+  std::string expected;
+  SUBCASE("a removal") {
+    REQUIRE(store.remove(setup.id, {1003, 1004}, false).ok());
+    expected = "a 1";
+  }
+  SUBCASE("new messages") {
+    append("a", 2);
+    expected = "a 5";
+  }
+  at = at + 2 * config.ack_wait_ns;
+  consumer->run();
+  finish_searches();
+  CHECK(counts == Told{"a 3", expected});
+}
+
+TEST_CASE_FIXTURE(Counting, "last_per_subject counts the initial messages of its current filter") {
+  for (const char* subject : {"x.1", "y.1", "x.2", "y.2", "x.3", "y.3"}) append(subject, 2);
+  config.deliver_policy = DeliverPolicy::last_per_subject;
+  start("*.*");
+  pull(1);
+  const auto refilter = [this](std::string filter, size_t left) {
+    consumer->update(with_filter(std::move(filter)));
+    (void)consumer->update_lasts();
+    finish_searches();
+    CHECK(consumer->stats().lasts == left);
+  };
+  // A failed update restores the old filter like this.
+  refilter("none", 0);
+  refilter("*.*", 5);
+  refilter("x.*", 2);
+  pull(1);
+  refilter("*.*", 3);
+  pull(3);
+  CHECK(counts == Told{"x.1 5", "x.2 1", "y.2 2", "x.3 1", "y.3 0"});
 }
 
 }  // namespace

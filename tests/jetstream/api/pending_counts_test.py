@@ -46,8 +46,30 @@ def counts_down(storage: str, retention: str, policy: str, leaving: int, asks: b
         expect_pending(STAYING - 30, STAYING - 30)
 
 
+def narrows_list(storage: str, keys: int, asks: bool) -> None:
+    def configure(subject: str) -> None:
+        client.run(create("c", filter_subject=subject, deliver_policy="last_per_subject", max_ack_pending=-1))
+
+    def fetch_counts(batch: int) -> list[int]:
+        client.start(request("CONSUMER.MSG.NEXT.S.c", batch=batch))
+        return [int(client.next().reply.split(b".")[-1]) for _ in range(batch)]
+
+    with ServerProcess(sys.argv[1], config=CONFIG) as server, Caller(server.ready().port()) as client:
+        api(client, "STREAM.CREATE.S", name="S", subjects=["S.>"], storage=storage)
+        client.send(b"".join(client.frame(f"S.{kind}.{key}", "x") for key in range(keys) for kind in "aab"))
+        client.run(("S.b.last", "x"))
+        configure("S.>")
+        equal(fetch_counts(1), [2 * keys])
+        configure("S.a.*")
+        if asks:
+            equal(api(client, "CONSUMER.INFO.S.c")["num_pending"], keys - 1)
+        equal(fetch_counts(keys - 1), list(reversed(range(keys - 1))))
+
+
 READERS = ("limits", "all"), ("workqueue", "all"), ("interest", "all"), ("limits", "last_per_subject")
 tap([(f"{storage}, {retention}, {policy}, {leaving} leave{', with info' * asks}",
       partial(counts_down, storage, retention, policy, leaving, asks))
      for storage, (retention, policy), (leaving, asks)
-     in product(("file", "memory"), READERS, ((5, False), (1500, False), (1500, True)))])
+     in product(("file", "memory"), READERS, ((5, False), (1500, False), (1500, True)))] +
+    [(f"{storage}, a list of {keys} keys gets a narrower filter", partial(narrows_list, storage, keys, asks))
+     for storage, (keys, asks) in product(("file", "memory"), ((5, False), (2100, True)))])
