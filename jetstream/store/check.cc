@@ -8,6 +8,8 @@
 #include "jetstream/store/definition_copies.h"
 #include "jetstream/store/disk_vfs.h"
 #include "jetstream/store/file_store.h"
+#include "jetstream/store/index_format.h"
+#include "jetstream/store/index_writer.h"
 #include "jetstream/store/lineage.h"
 #include "jetstream/store/mark.h"
 #include "jetstream/store/restored_ranges.h"
@@ -203,12 +205,39 @@ class Checker {
     return {};
   }
 
+  // For an unusable index file: true if an interrupted write explains its contents. Most indexes are never synced, so a crash or
+  // a full disk can leave any of their bytes missing or zero.
+  Result<bool> is_unfinished_index(const Segment& segment, const std::string& name) {
+    if (segment.poisoned) return false;  // its index was synced
+    if (!names_.contains(name)) return true;
+    IndexedParts parts;
+    for (const auto& [stream, index] : scanned_) parts[stream] = index.get();
+    const std::string rebuilt = encode_index(segment.format.key, segment.end, parts);
+    auto file = open(name, rebuilt.size());
+    if (!file) return file.take_error();
+    const Bytes found = file.value().at(0, rebuilt.size()), wanted = bytes_of(rebuilt);
+    PIPIT_TRY(file.value().status());
+    // After an erasure the records yield another index, which proves nothing. A compacted segment is always compared, because its
+    // index may hold the only copy of deleted messages' ids.
+    if (!segment.sorted && found.size() >= sizeof(IndexHeader) &&
+        !std::ranges::equal(found.first(sizeof(IndexHeader)), wanted.first(sizeof(IndexHeader))))
+      return true;
+    return std::equal(found.begin(), found.end(), wanted.begin(),
+                      [](std::byte is, std::byte due) { return is == due || is == std::byte{0}; });
+  }
+
   Result<void> report_index(const Segment& segment) {
     const std::string name = SegmentFiles::index_name(segment.id);
     const bool exists = names_.contains(name);
     if (scanned_.empty() && !exists) return {};
-    Finding& finding =
-        tell(Finding::Kind::repairable, name, exists ? kDamagedIndex : "the index is missing");
+    const auto is_unfinished = is_unfinished_index(segment, name);
+    if (!is_unfinished) return is_unfinished.error();
+    Finding& finding = is_unfinished.value()
+                           ? tell(Finding::Kind::note, name,
+                                  "the index is incomplete, which is normal after a crash or a "
+                                  "full disk; the server rebuilds it")
+                           : tell(Finding::Kind::repairable, name,
+                                  exists ? kDamagedIndex : "the index is missing");
     if (!repair_) return {};
     PIPIT_TRY(SegmentFiles::write_index(vfs_, segment, scanned_, true));
     PIPIT_TRY(vfs_.sync_names());
@@ -450,7 +479,7 @@ Result<CheckReport> check(Vfs& vfs, bool repair, const MakeDefinition& make, Amb
   auto second = Checker(vfs, repair, make).run();
   if (!second) return second;
   std::vector<Finding>& earlier = first.value().findings;
-  for (Finding& finding : earlier) finding.repaired = finding.kind != Finding::Kind::note;
+  for (Finding& finding : earlier) finding.repaired |= finding.kind != Finding::Kind::note;
   second.value().findings.insert(second.value().findings.begin(), earlier.begin(), earlier.end());
   return second;
 }

@@ -11,13 +11,10 @@ from pathlib import Path
 from tests.swarm.connection import retries
 from tests.swarm.disk import choose_fault
 from tests.swarm.disturbances import Disturbances
-from tests.swarm.exemptions import KnownDefect
-from tests.swarm.node import Node
 from tests.swarm.workload import Workload, discover
 from tests.swarm.world import World
 
 INPUT, OUTPUT = "settings.pickle", "result.pickle"
-UNFINISHED_INDEX = KnownDefect("an index that a crash or a failed write has cut counts as damage until it is read")
 
 
 class Seed:
@@ -106,18 +103,9 @@ class Seed:
             node.end("stop")
             if node.is_pipit and node.has_store:
                 with self._world.recording_errors("pipit check"):
-                    self._check_store(node)
+                    if report := node.check_store():
+                        self._world.fail("pipit check passes", report)
             node.start()
-
-    def _check_store(self, node: Node) -> None:
-        if not (report := node.check_store()):
-            return
-        findings = [line for line in report.splitlines()[:-1] if "the checkpoint does not list it" not in line]
-        only_indexes = findings and all(".idx: the index is " in line for line in findings)
-        if only_indexes and (node.has_crashed or node.had_disk_fault) and not self._world.settings.strict:
-            self._world.result.exemptions.add(f"pipit check: {UNFINISHED_INDEX}")
-        else:
-            self._world.fail("pipit check passes", report)
 
 
 def main() -> None:

@@ -190,10 +190,43 @@ TEST_CASE_FIXTURE(Segments, "a repair rebuilds an index, wherever it is cut") {
     for (const bool repairs : {false, true}) {
       const auto report = check(vfs, repairs);
       REQUIRE(report.ok());
-      CHECK(report.value().sound() == repairs);
+      CHECK(report.value().sound());
+      REQUIRE(report.value().findings.size() == 1);
+      CHECK(report.value().findings.front().file == name);
+      CHECK(report.value().findings.front().repaired == repairs);
     }
     CHECK((vfs.bytes(name) == whole));
   }
+}
+
+TEST_CASE_FIXTURE(Segments, "a check accepts holes in an index, but no wrong bytes") {
+  constexpr size_t kSector = 512;
+  bool compacts = false, compresses = false;
+  SUBCASE("as written") {}
+  SUBCASE("compacted") { compacts = true; }
+  SUBCASE("compacted into blocks") { compacts = compresses = true; }
+  make({.compress = compresses});
+  for (int i = 0; i < 500; ++i) REQUIRE(append("s." + std::to_string(i)).ok());
+  REQUIRE(store->remove(id, {2, 3}, false).ok());
+  if (compacts) REQUIRE(store->compact().ok());
+  REQUIRE(store->close().ok());
+  store.reset();
+  const std::vector<std::string> names = vfs.names();
+  const auto name = std::ranges::find_if(names, [](auto& each) { return each.ends_with(".idx"); });
+  REQUIRE(name != names.end());
+  REQUIRE((*name != SegmentFiles::index_name(1)) == compacts);
+  const std::string whole = vfs.bytes(*name);
+  for (size_t at = 0; at < whole.size(); at += 3 * kSector) {
+    INFO(at);
+    vfs.bytes(*name).replace(at, kSector, kSector, '\0');
+    CHECK(check(vfs, false).value().sound());
+    vfs.bytes(*name) = whole;
+    vfs.bytes(*name)[at + 100] = whole[at + 100] == 'x' ? 'y' : 'x';
+    CHECK_FALSE(check(vfs, false).value().sound());
+    vfs.bytes(*name) = whole;
+  }
+  REQUIRE(vfs.remove(*name).ok());
+  CHECK(check(vfs, false).value().sound());
 }
 
 TEST_CASE("similar messages of up to 8 KiB share blocks") {
