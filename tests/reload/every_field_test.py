@@ -98,6 +98,7 @@ def apply(server, config):
 
 
 KEY_OF_FIELD = {"operators.jwts": "operator", "operators.resolver.url": "resolver", "jetstream.sync_always": "jetstream.sync_interval",
+                "jetstream.js_ack_fc_v2": "feature_flags.js_ack_fc_v2",
                 **{f"operators.resolver.{name}": f"resolver_tls.{name}" for name in ("ca_file", "cert_file", "key_file")}}
 
 
