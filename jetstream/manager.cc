@@ -9,6 +9,32 @@
 #include "protocol/to_size.h"
 
 namespace pipit::js {
+namespace {
+
+// A hanging disk must not block the changes of other accounts.
+constexpr int64_t kLastAcksWaitNs = 2'000'000'000;
+
+// Stops the streams from receiving publishes, and waits until they have acknowledged the earlier ones.
+void finish_publishes(Homes& homes, const std::vector<SetupRef>& streams, JsClock& clock,
+                      const std::function<void()>& pause) {
+  const int64_t deadline_ns = clock.monotonic_ns() + kLastAcksWaitNs;
+  // Repeats `step` on each shard until it returns true. A closed shard has nothing left to acknowledge.
+  const auto on_shards = [&](const std::function<bool(Shard&)>& step) {
+    for (const Shard* const each : homes.used_shards())
+      while (!homes.run(each->home(), step).value_or(true) && clock.monotonic_ns() < deadline_ns)
+        pause();
+  };
+  on_shards([&streams](Shard& shard) {
+    for (const SetupRef& setup : streams)
+      if (Stream* const stream = shard.find(setup->name())) stream->stop_listening();
+    if (shard.defers()) return false;
+    shard.begin_last_replies();
+    return true;
+  });
+  on_shards(&Shard::has_replied);
+}
+
+}  // namespace
 
 class Manager::Inlet final : public Receiver {
  public:
@@ -165,13 +191,14 @@ void Manager::started() {
   reader_.start(storage_.pools().reads);
 }
 
-void Manager::finish_requests() {
+void Manager::finish_requests(const std::function<void()>& pause) {
   if (!started_) return homes_.open_no_more();
   // A closed shard has no subscriptions.
   (void)homes_.run(0, [this](Shard& shard) {
     if (shard.host() != nullptr) shard.host()->unsubscribe(inlet_subscription_);
   });
   worker_->finish();
+  finish_publishes(homes_, catalogue_->all(), clock_, pause);
   homes_.open_no_more();
 }
 

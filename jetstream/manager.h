@@ -49,9 +49,10 @@ class Manager final : public StorageUser {
   // [any thread] The reactors run: requests of the API are executed from now on.
   void started();
   // The account loses JetStream: no more requests of the API are heard, and those that have come are answered.
+  // The streams then get two seconds to acknowledge their last publishes; `pause` waits between the checks.
   // After that it opens no more hosts.
   // [not a reactor's thread]
-  void finish_requests();
+  void finish_requests(const std::function<void()>& pause);
   // [any thread] For a stop: ends mirrors, sources, backups and restores, without waiting for them.
   void end_copying();
   // [any thread] True until the responses of all API requests, direct gets and transfers are posted to their reactors.

@@ -85,7 +85,8 @@ Result<void> Homes::run_task(size_t home, const std::function<void(Shard&)>& tas
            (gate_->stopped && (!call->runner || call->runner == gate_->stopped_by));
   });
   if (call->is_over && call->runner) return {};
-  return Error{Errc::closed, 0, "JetStream", "the server is shutting down"};
+  return Error{Errc::closed, 0, "JetStream",
+               "the server is shutting down, or the account has lost JetStream"};
 }
 
 void Homes::catch_up(std::string_view name) {

@@ -110,7 +110,7 @@ TEST_CASE_FIXTURE(Account, "homes: after a stop, no consumer or subscriber is re
   Transfers transfers(homes, {}, *server.settings.memory);
   const auto listener = ChunkSender(transfers, {}, "answers").wait_for_listener();
   REQUIRE(is_closed(listener));
-  CHECK(listener.error().text == "the server is shutting down");
+  CHECK(listener.error().text == "the server is shutting down, or the account has lost JetStream");
 }
 
 }  // namespace pipit::js::homes_test

@@ -1,12 +1,14 @@
 #include "server/jetstream_host/setup/jetstream_accounts.h"
 
 #include <atomic>
+#include <chrono>
 #include <functional>
 #include <map>
 #include <memory>
 #include <optional>
 #include <set>
 #include <string>
+#include <thread>
 #include <utility>
 #include <vector>
 
@@ -105,7 +107,8 @@ void destroy_later(Broker& broker, js::JetStream& jetstream, js::Manager& manage
 }
 
 void end(Broker& broker, js::JetStream& jetstream, js::Manager& manager) {
-  manager.finish_requests();  // their answers leave before the hosts close
+  // The answers leave before the hosts close.
+  manager.finish_requests([] { std::this_thread::sleep_for(std::chrono::milliseconds(1)); });
   const auto close_host = [&manager](Reactor& each) {
     js::Shard* const shard = manager.find_shard(each.index());
     if (shard == nullptr) return;

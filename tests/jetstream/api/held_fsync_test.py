@@ -16,6 +16,7 @@ from tests.support.server_process import check, equal, tap, wait_until
 
 rig = partial(held_disk.rig, *sys.argv[1:3])
 NO_CONSUMER, TOO_MANY_CONSUMERS, NO_MESSAGE, NOT_UNIQUE = 10014, 10026, 10037, 10100
+ONE_ACCOUNT = "accounts { A { jetstream: enabled, users: [{user: a, password: p}] } }\nno_auth_user: a\n"
 
 
 def code(reply):
@@ -331,15 +332,39 @@ def a_stop_confirms_no_parked_request_and_finishes_its_write():
         api(it.connect(), "CONSUMER.INFO.OTHER.c")
 
 
+def disable_jetstream(it):
+    """Returns when the API no longer answers."""
+    it.server.config.write_text(it.server.config.read_text().replace("jetstream: enabled,", ""))
+    it.server.send(signal.SIGHUP)
+    wait_until(lambda: b"OTHER" not in it.other.request("$JS.API.STREAM.NAMES").data)
+
+
+def an_account_acknowledges_publishes_before_it_loses_jetstream():
+    with rig(more=ONE_ACCOUNT) as it:
+        it.client.run(create("c", "OTHER"))
+        (pull,) = it.other.start(request("CONSUMER.MSG.NEXT.OTHER.c", batch=1))
+        with it.disk.holding():
+            publishes = it.client.start(*[("OTHER.early", "x")] * 3)
+            disable_jetstream(it)
+            equal(it.other.answer(pull).status, b"409 Server Shutdown")
+            equal(it.other.request("OTHER.late").status, b"503")
+        equal([each["seq"] for each in it.client.replies(publishes)], [1, 2, 3])
+
+
+def an_account_loses_jetstream_although_the_disk_hangs():
+    with rig(more=ONE_ACCOUNT) as it, it.disk.holding():
+        it.client.start(("OTHER.early", "x"))
+        disable_jetstream(it)
+        it.server.wait_log("Reloaded server configuration")
+        it.client.flush()
+        equal(list(it.client.kept), [])
+
+
 def an_account_answers_parked_requests_before_it_loses_jetstream():
-    accounts = "accounts { A { jetstream: enabled, users: [{user: a, password: p}] } }\nno_auth_user: a\n"
-    with rig(more=accounts) as it:
+    with rig(more=ONE_ACCOUNT) as it:
         with it.disk.holding():
             waiting = start_unanswered(it, create("c", "OTHER"), request("CONSUMER.INFO.OTHER.c"))
-            (config,) = it.server.folder.glob("*.conf")
-            config.write_text(config.read_text().replace("jetstream: enabled,", ""))
-            it.server.send(signal.SIGHUP)
-            wait_until(lambda: b"OTHER" not in it.other.request("$JS.API.STREAM.NAMES").data)
+            disable_jetstream(it)
         equal([each["name"] for each in replies(waiting)], ["c", "c"])
 
 
@@ -349,6 +374,7 @@ tap([(case.__name__.replace("_", " "), case) for case in (
     a_new_consumer_is_invisible_until_its_commit, not_found_waits_for_the_deletion, a_failed_fsync_fails_the_writes,
     a_connection_keeps_its_order, a_stream_is_replaced_under_parked_requests, waiting_accounts_occupy_no_threads,
     parked_requests_count_in_the_queue_limit, a_stop_confirms_no_parked_request_and_finishes_its_write,
+    an_account_acknowledges_publishes_before_it_loses_jetstream, an_account_loses_jetstream_although_the_disk_hangs,
     an_account_answers_parked_requests_before_it_loses_jetstream, a_failed_update_has_no_effect,
     a_failed_update_leaves_no_overlap_in_a_work_queue, heartbeats_continue_during_an_update,
     an_unchanged_stream_update_waits_only_for_its_stream, a_stream_update_after_a_failed_one_takes_effect,
