@@ -10,6 +10,7 @@ from collections.abc import Callable
 from pathlib import Path
 from typing import Any
 
+from tests.admission.certificates import server_tls
 from tests.rooms.shared_secret import ISSUER, SECRET
 from tests.support.server_process import PATIENCE_S, check
 from tests.swarm.settings import ROOT, Settings
@@ -32,9 +33,10 @@ class Browser:
         subprocess.run([ESBUILD, Path(__file__).with_suffix(".mjs"), "--bundle", "--format=esm", "--external:node:*",
                         f"--alias:sdk={sdk}", f"--outfile={program}", "--log-level=error"],
                        env=os.environ | {"NODE_PATH": str(NODE_MODULES)}, check=True)
+        trust = {"NODE_EXTRA_CA_CERTS": str(server_tls()["ca_file"])} if world.has_tls else {}
         # Without --liftoff-only, optimising Node's HTTP parser takes more CPU time than the pages.
         self._process = subprocess.Popen(["node", "--experimental-websocket", "--liftoff-only", program], text=True,
-                                         stdin=subprocess.PIPE, stdout=subprocess.PIPE)
+                                         stdin=subprocess.PIPE, stdout=subprocess.PIPE, env=os.environ | trust)
         check(self._process.stdout and self._process.stdout.readline(), "Node did not start; see output.log")
         threading.Thread(target=self._read_events, daemon=True).start()
 
@@ -76,7 +78,7 @@ class Page:
     def open(self) -> None:
         world = self._workload.world
         tokens = {"issuer": ISSUER, "secret": SECRET, "seconds": world.choices.pick("token_s", [5, 3600, 3600])}
-        self.do("open", [f"ws://127.0.0.1:{port}" for port in self._workload.site.ports], tokens)
+        self.do("open", self._workload.site.urls, tokens)
 
     def do(self, command: str, *arguments: object) -> None:
         self._workload.browser.send(self.name, command, *arguments)

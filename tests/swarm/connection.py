@@ -1,4 +1,4 @@
-"""A NATS connection over TCP or WebSocket that reconnects, and also reports late replies."""
+"""A NATS connection over TCP or WebSocket, with or without TLS, that reconnects, and also reports late replies."""
 
 import contextlib
 import itertools
@@ -11,8 +11,9 @@ from collections.abc import Callable, Iterator, Mapping
 from typing import Any
 
 from tests.support.nats_client import Message, NatsClient, header_block
-from tests.support.server_process import PATIENCE_S, Missing, WebSocket, check
+from tests.support.server_process import PATIENCE_S, Missing, WebSocket, check, connected
 from tests.swarm.node import Life, Node
+from tests.swarm.tls import TlsSocket
 
 Headers = Mapping[str, object]
 FRAME_BYTES = 60000
@@ -62,7 +63,7 @@ class Call:
 class SharedClient(NatsClient):
     """Sends each operation whole, so that the reader thread's PONG cannot land inside another thread's publish."""
 
-    def __init__(self, port: int, line: WebSocket | None, login: Mapping[str, Any]) -> None:
+    def __init__(self, port: int, line: WebSocket | TlsSocket | None, login: Mapping[str, Any]) -> None:
         self._sending = threading.Lock()
         NatsClient.__init__(self, port, line, **login)
 
@@ -76,8 +77,8 @@ class Connection:
     """Any thread may call it. Reply callbacks run on its reader thread, and must not wait for the server."""
 
     def __init__(self, node: Node, websocket: bool, login: Mapping[str, Any],
-                 observe: Callable[[str, Message], None]) -> None:
-        self.node = node
+                 observe: Callable[[str, Message], None], tls_port: int = 0) -> None:
+        self.node, self._tls_port = node, tls_port
         self.life: Life | None = None  # None while disconnected
         self._websocket, self._login, self._observe = websocket, login, observe
         self._inbox = f"_INBOX.{uuid.uuid4().hex[:12]}"
@@ -161,7 +162,8 @@ class Connection:
 
     def _read_connection(self) -> None:
         life = self.node.lives[-1]
-        line = WebSocket(self.node.port("websocket")) if self._websocket else None
+        secure = TlsSocket(connected(self._tls_port)) if self._tls_port else None
+        line = WebSocket(secure or self.node.port("websocket")) if self._websocket else secure
         client = SharedClient(self.node.port(), line, self._login)
         with self._lock:
             self._client = client

@@ -10,7 +10,8 @@ from tests.swarm.disk import FAULTS, Disk, choose_fault
 from tests.swarm.node import INTERRUPTIONS, Node
 from tests.swarm.world import World
 
-LINK_FAULTS = ("link_cut", "link_freeze")
+LINK_FAULTS = ("link_cut", "link_freeze", "link_slow")
+SLOW_LINK_BYTES_PER_S = 20_000
 DISTURBANCES = (*FAULTS, "slow_sync", "pauses", *INTERRUPTIONS, "upgrade", *LINK_FAULTS)
 DOWNTIME_BUDGET_S = PATIENCE_S / 6
 
@@ -54,6 +55,10 @@ class Disturbances:
         if not node.has_store or self._fault == "full_disk" or not settings.can_cut_power:
             node.interruptions.discard("power_cut")
         node.configure(f"reactors: {choices.pick('reactors', [1, 4])}")
+        if limit_mb := node.memory_limit_mb or choices.pick("memory_limit_mb", [0, 0, 32, 256]):
+            node.configure(f"memory_limit: {limit_mb}MB")
+        if "lame_duck" in node.interruptions:
+            node.configure('lame_duck_grace_period: "100ms"')
         node.disk = Disk(settings.tools, node.store, self._fault if node.has_store else "none")
         node.disk.set_delay(self._sync_ms)
         node.disk.set_pauses(self._pause_ms)
@@ -94,7 +99,7 @@ class Disturbances:
         if faults := self._world.choices.sample("link_faults", dict.fromkeys(LINK_FAULTS, 1), [0, 1, 1, 2]):
             for begin, end in self._outages(f"link {name}", 0):
                 yield begin, partial(self._fail_link, name, random.choice(faults))
-                yield end, partial(self._heal, name, self._world.links[name].heal)
+                yield end, partial(self._heal, name, partial(self._mend_link, name))
 
     def _upgrade(self, node: Node, how: str) -> None:
         self._report("upgrade", node.name)
@@ -127,8 +132,14 @@ class Disturbances:
         self._world.cut_links.add(name)
         if fault == "link_cut":
             self._world.links[name].cut()
-        else:
+        elif fault == "link_freeze":
             self._world.links[name].freeze()
+        else:
+            self._world.links[name].set_rate(SLOW_LINK_BYTES_PER_S)
+
+    def _mend_link(self, name: str) -> None:
+        self._world.links[name].set_rate(0)
+        self._world.links[name].heal()
 
     def _heal(self, name: str, heal: Callable[[], None]) -> None:
         heal()

@@ -17,6 +17,7 @@ from tests.swarm.connection import RETRY_S, retries
 from tests.swarm.exemptions import Documented, Exemption
 from tests.swarm.ledger import label_of
 from tests.swarm.node import Node
+from tests.swarm.tls import TlsSocket
 from tests.swarm.workload import Workload
 
 FIRST_ERROR = 0x80
@@ -51,9 +52,12 @@ class MqttPort:
         self.workload, self.node = workload, node
         self.version = workload.pick("mqtt_version", [4, 5])
         self.is_websocket = workload.chance("websocket", 30)
-        self.number = node.listen("mqtt")
-        if self.is_websocket:
-            self.number = node.listen("websocket")
+        self.has_tls = workload.world.has_tls and node.is_pipit
+        node.listen("mqtt")
+        protocol = "websocket" if self.is_websocket else "mqtt"
+        self.number = node.listen(protocol)
+        if self.has_tls:
+            self.number = node.listen_tls(protocol)
 
     def check_storage(self) -> bool:
         """False if a restart may have lost all sessions and retained messages, so that further checks are void."""
@@ -195,7 +199,8 @@ class MqttClient:
 
     def _read_connection(self, line: socket.socket) -> None:
         wrap = partial(WebSocket, headers=["Sec-WebSocket-Protocol: mqtt"], path="/mqtt")
-        device = mqtt.Device(line, self.name, self._port.version, clean=not self._is_persistent, expect=None,
+        below = TlsSocket(line) if self._port.has_tls else line
+        device = mqtt.Device(below, self.name, self._port.version, clean=not self._is_persistent, expect=None,
                              properties=[(SESSION_EXPIRY, 86400 * self._is_persistent)],
                              wrap=wrap if self._port.is_websocket else None)
         connack = device.read()

@@ -1,6 +1,7 @@
 """One server of a seed. It keeps its ports and its store across restarts."""
 
 import contextlib
+import json
 import shutil
 import signal
 import socket
@@ -11,11 +12,13 @@ from collections.abc import Callable
 from dataclasses import dataclass
 from pathlib import Path
 
+from tests.admission.certificates import server_tls
 from tests.support.power_cut import PowerCutServer
 from tests.support.server_process import PATIENCE_S, Missing, ServerProcess
 from tests.swarm.disk import Disk
 
-INTERRUPTIONS = ("stop", "kill", "power_cut", "reload")
+INTERRUPTIONS = ("stop", "kill", "power_cut", "reload", "lame_duck")
+LAME_DUCK_S = 1.5  # each reactor closes one client per second; a stop then closes the others
 STOP_WAIT_S = 2  # how long a stopping server waits for unfinished work
 
 
@@ -25,8 +28,12 @@ class Life:
 
     is_old_release: bool
     had_disk_fault: bool = False
-    end: str = ""  # "stop", "kill" or "power_cut"; set just before the signal is sent
+    end: str = ""  # "stop", "lame_duck", "kill" or "power_cut"; set just before the signal is sent
     stopped_slowly: bool = False
+
+    @property
+    def has_crashed(self) -> bool:
+        return self.end in ("kill", "power_cut")
 
     @property
     def is_orderly(self) -> bool:
@@ -42,6 +49,7 @@ class Node:
         self.is_pipit = binary.name != "nats-server"
         self.interruptions = set(INTERRUPTIONS)  # a workload removes those that its guarantee excludes
         self.disk: Disk | None = None
+        self.memory_limit_mb = 0  # 0: the seed chooses
         self.lives: list[Life] = []
         self.before_stop: list[Callable[[], None]] = []  # for requests that should be in flight at a clean stop
         self.store = folder / "disk"
@@ -49,6 +57,7 @@ class Node:
         self._program = folder / ("pipit" if self.is_pipit else "nats-server")
         self._ports: dict[str, socket.socket] = {}
         self._blocks: dict[str, list[str | Callable[[], str]]] = {"": []}
+        self._tls_listeners: dict[str, object] = {}
         self._server: ServerProcess | None = None
         self._log_lock = threading.Lock()
         folder.mkdir()
@@ -78,6 +87,15 @@ class Node:
             self.configure("no_tls: true", block)
         return self.port(block)
 
+    def listen_tls(self, protocol: str) -> int:
+        """Opens another port of a Pipit for "nats", "websocket", "mqtt" or "leaf", and returns it."""
+        port = self.port(f"{protocol} with TLS")
+        tls = server_tls() | {"timeout": PATIENCE_S} | ({"handshake_first": True} if protocol == "nats" else {})
+        if not self._tls_listeners:
+            self.configure(lambda: f"listeners: {json.dumps(list(self._tls_listeners.values()))}")
+        self._tls_listeners[protocol] = {"protocol": protocol, "listen": f"127.0.0.1:{port}", "tls": tls}
+        return port
+
     @property
     def server(self) -> ServerProcess:
         assert self._server
@@ -85,7 +103,7 @@ class Node:
 
     @property
     def has_crashed(self) -> bool:
-        return any(life.end in ("kill", "power_cut") for life in self.lives)
+        return any(life.has_crashed for life in self.lives)
 
     @property
     def had_disk_fault(self) -> bool:
@@ -136,6 +154,11 @@ class Node:
         began = time.monotonic()
         if how == "stop":
             self.server.send(signal.SIGTERM)
+        elif how == "lame_duck":
+            self.server.send(signal.SIGUSR2)
+            with contextlib.suppress(subprocess.TimeoutExpired):
+                self.server.process.wait(LAME_DUCK_S)
+            self.server.send(signal.SIGINT)
         elif not isinstance(self.server, PowerCutServer):
             self.server.send(signal.SIGKILL)
         elif how == "kill":

@@ -17,9 +17,10 @@ import tempfile
 from concurrent.futures import ThreadPoolExecutor, as_completed
 from pathlib import Path
 
-from tests.support.server_process import PATIENCE_S
+from tests.support.server_process import PATIENCE_S, check
+from tests.swarm.choices import Choices
 from tests.swarm.disk import OWN_MOUNTS, can_mount
-from tests.swarm.seed import INPUT, OUTPUT
+from tests.swarm.seed import INPUT, OUTPUT, choose_workloads, workload_weights
 from tests.swarm.settings import ROOT, Settings, parse_settings
 from tests.swarm.summary import Summary
 from tests.swarm.workload import discover
@@ -34,7 +35,8 @@ def run_seed(settings: Settings, seed: int) -> tuple[int, Result, Path]:
     (folder / INPUT).write_bytes(pickle.dumps((settings, seed)))
     command = [*(OWN_MOUNTS if can_mount() else ()), sys.executable, "-m", "tests.swarm.seed", str(folder)]
     with (folder / "output.log").open("w") as output, \
-            subprocess.Popen(command, cwd=ROOT, stdout=output, stderr=output, start_new_session=True) as process:
+            subprocess.Popen(command, cwd=ROOT, stdout=output, stderr=output, start_new_session=True,
+                             env=os.environ | {"TMPDIR": str(folder)}) as process:
         with contextlib.suppress(subprocess.TimeoutExpired):
             process.wait(10 * PATIENCE_S)
         with contextlib.suppress(ProcessLookupError):
@@ -46,6 +48,19 @@ def run_seed(settings: Settings, seed: int) -> tuple[int, Result, Path]:
     if not result.failures:
         shutil.rmtree(folder)
     return seed, result, folder
+
+
+def seeds_for_other_workloads(settings: Settings) -> list[int]:
+    """A few more seeds, which include the workloads that those of `settings` omit."""
+    weights = workload_weights(settings)
+    candidates = {seed: choose_workloads(Choices(seed, {}), weights) for seed in (*settings.seeds, *range(1, 400))}
+    omitted = set(weights).difference(*(candidates[seed] for seed in settings.seeds))
+    added = []
+    while omitted:
+        added.append(max(candidates, key=lambda seed: len(candidates[seed] & omitted)))
+        check(candidates[added[-1]] & omitted, "no seed chooses", omitted)
+        omitted -= candidates[added[-1]]
+    return added
 
 
 def comment(text: str) -> None:
@@ -62,6 +77,8 @@ def coverage_gaps(settings: Settings, summary: Summary) -> list[str]:
 
 def main() -> int:
     settings, summary = parse_settings(__doc__), Summary()
+    if settings.every_workload:
+        settings.seeds.extend(seeds_for_other_workloads(settings))
     settings.logs.mkdir(parents=True, exist_ok=True)
     print(f"1..{len(settings.seeds) + 1}")
     for name, kind in discover().items():

@@ -3,18 +3,32 @@
 import os
 import pickle
 import sys
-import tempfile
 import time
 from functools import partial
 from pathlib import Path
 
+from tests.swarm.choices import Choices
 from tests.swarm.connection import retries
 from tests.swarm.disk import choose_fault
 from tests.swarm.disturbances import Disturbances
+from tests.swarm.settings import Settings
 from tests.swarm.workload import Workload, discover
 from tests.swarm.world import World
 
 INPUT, OUTPUT = "settings.pickle", "result.pickle"
+
+
+def workload_weights(settings: Settings) -> dict[str, float]:
+    """Of the workloads that this machine can run."""
+    return {name: kind.weight for name, kind in discover().items() if not kind.missing(settings)}
+
+
+def choose_workloads(choices: Choices, weights: dict[str, float]) -> set[str]:
+    # Small sets matter: the commits of one workload can hide a defect that another would show.
+    names = set(choices.sample("workloads", weights, [2, 2, 3, 3, 4, 4, 5, 6, 8]))
+    if choose_fault(choices) == "full_disk" and choices.chance("ballast", 80):
+        names.add("ballast")
+    return names
 
 
 class Seed:
@@ -42,12 +56,7 @@ class Seed:
 
     def _choose_workloads(self) -> None:
         world, kinds = self._world, discover()
-        weights = {name: kind.weight for name, kind in kinds.items() if not kind.missing(world.settings)}
-        # Small sets matter: the commits of one workload can hide a defect that another would show.
-        names = set(world.choices.sample("workloads", weights, [2, 2, 3, 3, 4, 4, 5, 6, 8]))
-        if choose_fault(world.choices) == "full_disk" and world.choices.chance("ballast", 80):
-            names.add("ballast")
-        for name in sorted(names):
+        for name in sorted(choose_workloads(world.choices, workload_weights(world.settings))):
             self._workloads.append(kinds[name](world, name))
             self._workloads[-1].configure()
             self._workloads[-1].met("seeds")
@@ -110,7 +119,6 @@ class Seed:
 
 def main() -> None:
     folder = Path(sys.argv[1])
-    tempfile.tempdir = str(folder)
     settings, seed = pickle.loads((folder / INPUT).read_bytes())
     world = World(settings, seed, folder)
     Seed(world).run()

@@ -22,6 +22,7 @@ class Settings:
     jobs: int
     logs: Path
     strict: bool
+    every_workload: bool
 
     @property
     def can_cut_power(self) -> bool:
@@ -56,7 +57,8 @@ def parse_settings(description: str) -> Settings:
     add("--jobs", type=int, default=3 * len(os.sched_getaffinity(0)), help="the number of seeds that run at once")
     add("--logs", type=absolute, default=ROOT / "build/swarm", help="keeps the logs and stores of failed seeds")
     add("--strict", action="store_true", help="also fail on known defects")
+    add("--every-workload", action="store_true", help="add seeds until each workload is in one")
     given = parser.parse_intermixed_args()
     seeds = given.seeds or list(range(choose_seed(), choose_seed() + given.count))
     return Settings(given.pipit, given.old_pipit, given.sdk, given.tools or build_folder(given.pipit), seeds,
-                    dict(given.overrides), given.jobs, given.logs, given.strict)
+                    dict(given.overrides), given.jobs, given.logs, given.strict, given.every_workload)

@@ -4,8 +4,9 @@ import json
 from collections import defaultdict
 from typing import Any
 
+from tests.admission.certificates import server_tls
 from tests.rooms.shared_secret import ISSUER, SECRET
-from tests.support.server_process import genuine_server, genuine_version
+from tests.support.server_process import PATIENCE_S, genuine_server, genuine_version
 from tests.swarm.node import Node
 from tests.swarm.workload import Workload
 from tests.swarm.world import World
@@ -31,10 +32,14 @@ class Leaf:
 
     def __init__(self, world: World, name: str, hub: Node) -> None:
         self.node, self.hub = world.node(name), hub
-        line = world.link(name, hub.listen("leafnodes"))
+        has_tls, port = world.has_tls and hub.is_pipit, hub.listen("leafnodes")
+        line = world.link(name, hub.listen_tls("leaf") if has_tls else port)
         self.remote: dict[str, Any] = {
             "url": f"nats://127.0.0.1:{line.port}", "ignore_discovered_servers": True,
             "compression": world.choices.pick("link_compression", ["off", "s2_fast"])}
+        if has_tls:
+            self.remote["url"] = f"tls://localhost:{line.port}"
+            self.remote["tls"] = {"ca_file": server_tls()["ca_file"], "timeout": PATIENCE_S}
         self.node.configure(lambda: f'reconnect: "100ms", remotes: [{json.dumps(self.remote)}]', "leafnodes")
 
 
@@ -71,7 +76,7 @@ class Fleet:
 
 
 class Site:
-    """`hub` stores the streams, and pages connect to `ports`: that of the hub, or those of front-end servers."""
+    """`hub` stores the streams, and `web_servers` are the hub or its fronts. Pages use `urls`, and HTTP `ports`."""
 
     def __init__(self, world: World) -> None:
         self._lists: dict[str, list[str]] = defaultdict(list)
@@ -81,12 +86,17 @@ class Site:
         for leaf in leaves:
             leaf.remote["rooms"] = True
         self.has_fronts = fronts > 0
-        web_servers = [leaf.node for leaf in leaves] or [self.hub]
+        self.web_servers = web_servers = [leaf.node for leaf in leaves] or [self.hub]
         # Pages have links of their own, so they can be offline while their server is not.
         self.ports = [world.link(f"to_{node.name}", node.listen("websocket")).port for node in web_servers]
-        self._names = {self.hub.name} | {prefix + node.name for node in web_servers for prefix in ("", "to_")}
+        self._names = {self.hub.name} | {prefix + node.name for node in web_servers for prefix in ("", "to_", "tls_to_")}
+        self.urls = [f"ws://127.0.0.1:{port}" for port in self.ports]
+        if world.has_tls:
+            lines = [world.link(f"tls_to_{node.name}", node.listen_tls("websocket")) for node in web_servers]
+            self.urls = [f"wss://localhost:{line.port}" for line in lines]
         for node in web_servers:
             node.configure("http_api: true", "websocket")
+            node.configure(f"compression: {world.choices.chance('page_compression')}", "websocket")
             node.configure(LOGINS)
             node.configure(self._config)
 

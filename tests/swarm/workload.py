@@ -40,6 +40,7 @@ class Workload:
         self._threads: list[threading.Thread] = []
         if self._websocket:
             self.node.listen("websocket")
+        self._tls_port = self.node.listen_tls("websocket" if self._websocket else "nats") if world.has_tls else 0
 
     @classmethod
     def missing(cls, settings: Settings) -> str:
@@ -74,9 +75,10 @@ class Workload:
         return not self.world.calm.wait(self.random.uniform(0, 2 * mean_pause_s))
 
     def connect(self, node: Node | None = None, **login: Any) -> Connection:
-        """Connections to the main server use WebSocket in some seeds."""
+        """Connections to the main server use WebSocket or TLS in some seeds."""
         node = node or self.node
-        connection = Connection(node, self._websocket and node.name == "main", login, self._observe)
+        is_main = node.name == "main"
+        connection = Connection(node, self._websocket and is_main, login, self._observe, self._tls_port if is_main else 0)
         self.spawn(connection.read_forever, background=True)
         connection.await_connected()
         return connection

@@ -32,9 +32,10 @@ class World:
         self.settings, self.folder = settings, folder
         self.choices = Choices(seed, settings.overrides)
         self.result = Result(self.choices.made)
+        self.has_tls = self.choices.chance("tls", 25)
         self.nodes: dict[str, Node] = {}
         self.links: dict[str, Line] = {}
-        self.cut_links: set[str] = set()  # those that were ever cut or frozen
+        self.cut_links: set[str] = set()  # those that were ever cut, frozen or slowed down
         self.calm = threading.Event()  # the disturbances have ended, and every server is up
         self._shared: dict[object, Any] = {}
         self._events = (folder / "events.log").open("a", buffering=1)
