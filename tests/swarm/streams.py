@@ -91,11 +91,11 @@ def stream_state(client: Connection, stream: str) -> Any:
 def read_stream(client: Connection, stream: str) -> dict[int, Stored]:
     """All messages by sequence. It needs no consumer, so it changes nothing."""
     state, endpoint = stream_state(client, stream), f"STREAM.MSG.GET.{stream}"
-    sequences = range(max(state["first_seq"], 1), state["last_seq"] + 1)
+    start, end = max(state["first_seq"], 1), state["last_seq"] + 1
     found = {}
-    for start in range(0, len(sequences), GETS_AT_ONCE):
+    while start < end:
         calls = {sequence: client.call(f"$JS.API.{endpoint}", json.dumps({"seq": sequence}))
-                 for sequence in sequences[start:start + GETS_AT_ONCE]}
+                 for sequence in range(start, min(start + GETS_AT_ONCE, end))}
         for sequence, call in calls.items():
             answer = json_of(call.wait())
             if error_code(answer) not in (None, NO_MESSAGE):
@@ -103,6 +103,11 @@ def read_stream(client: Connection, stream: str) -> dict[int, Stored]:
             if message := answer.get("message"):
                 block, data = (base64.b64decode(message.get(part) or "") for part in ("hdrs", "data"))
                 found[sequence] = Stored(message["subject"], headers_of(Message(b"", b"", block, b"")), data)
+        start += GETS_AT_ONCE
+        # The recovery from a power cut can skip tens of thousands of sequences.
+        if found.keys().isdisjoint(calls):
+            following = client.api(endpoint, {"seq": start, "next_by_subj": ">"}, accept=(NO_MESSAGE,))
+            start = following["message"]["seq"] if "message" in following else end
     return found
 
 
