@@ -275,12 +275,15 @@ Result<RemovedRanges> FileStore::removed_since(StreamId id, const SubjectFilter&
   if (!all) return removed;
   uint64_t messages = 0;
   for (const SequenceRange& range : *all) messages += length_of(range);
+  // A reactor calls this, and each give_way() can make it wait for one step of a long query.
+  constexpr size_t kRangesUnderLock = 128;
+  size_t examined = 0;
   std::vector<SequenceRange> ranges;
   for (const SequenceRange& range : *all) {
     if (messages > kAtOnceMessages || may_take_any(state_, id, filter, range))
       ranges.push_back(range);
     if (ranges.size() > most) return removed;
-    mutex_.give_way();
+    if (++examined % kRangesUnderLock == 0) mutex_.give_way();
   }
   removed.ranges = std::move(ranges);
   return removed;

@@ -203,6 +203,18 @@ TEST_CASE_TEMPLATE("the removals of other subjects are left out, and never a mat
   CHECK(has_lost("mine", {500, 500}));
 }
 
+TEST_CASE_FIXTURE(Fixture<InFile>, "a check of many removals yields the lock, but not for each") {
+  make();
+  for (int seq = 1; seq <= 300; ++seq) add(seq % 2 == 0 ? "other" : "mine");
+  settle();
+  const uint64_t since = store->removed_since(id, {}, 0, {}, 0).value().removals;
+  for (uint64_t seq = 2; seq <= 300; seq += 2) REQUIRE(store->remove(id, {seq, seq}, false).ok());
+  settle();
+  const uint64_t before = files->given_way();
+  CHECK(store->removed_since(id, {"mine", {}}, since, {1, 300}, 0).value().ranges.has_value());
+  CHECK(files->given_way() == before + 1);
+}
+
 // Returns how many subjects the update of a count tests after the removal of two in three messages, up to `last`.
 template <class Kind>
 uint64_t cost_of_update(uint64_t backlog, uint64_t last) {
