@@ -366,6 +366,25 @@ Result<std::vector<uint64_t>> FileSnapshot::list_range(const SubjectFilter& filt
   return sequences;
 }
 
+Result<bool> FileSnapshot::has_all(SequenceRange range) {
+  for (auto held = part_at(range.first); range.first <= range.last; ++held) {
+    if (range.last > through_ || held == parts_.end() || held->part.first_seq > range.first)
+      return false;
+    const Part& part = held->part;
+    const uint64_t last = std::min(range.last, part.last_seq);
+    const uint64_t gone = part.gone.next_present(range.first);
+    if (gone <= last && part.is_gone(gone, View::committed)) return false;
+    // Only an uncommitted removal, or a part that skips sequences, needs the index.
+    if (gone <= last || !part.is_dense()) {
+      const auto messages = count_range({}, {range.first, last});
+      if (!messages) return messages.error();
+      if (messages.value() <= last - range.first) return false;
+    }
+    range.first = last + 1;
+  }
+  return true;
+}
+
 Result<uint64_t> FileSnapshot::count(const SubjectFilter& filter, uint64_t from) {
   return count_range(filter, {from, through_});
 }

@@ -29,6 +29,7 @@ class FileSnapshot final : public Snapshot {
   Result<std::vector<uint64_t>> list_range(const SubjectFilter& filter, SequenceRange range,
                                            size_t most) override;
   Result<uint64_t> count(const SubjectFilter& filter, uint64_t from) override;
+  Result<bool> has_all(SequenceRange range) override;
   // Counts by the subject rows, at a cost that depends on the parts and not on the length of the range. `by_part`, if not
   // null, receives the subtotals of the parts, the newest first.
   Result<uint64_t> count_range(const SubjectFilter& filter, SequenceRange range,

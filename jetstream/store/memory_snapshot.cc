@@ -161,6 +161,27 @@ Result<std::vector<uint64_t>> MemorySnapshot::list_range(const SubjectFilter& fi
   return found;
 }
 
+Result<bool> MemorySnapshot::has_all(SequenceRange range) {
+  // A small first list suffices where many messages are missing.
+  constexpr uint64_t kFirstListed = 64, kMaxListed = 4096;
+  if (range.first > range.last) return true;
+  if (range.last > through_) return false;
+  {
+    const std::lock_guard lock(guarded_->mutex);
+    const MemoryStream& stream = guarded_->stream;
+    const uint64_t first = stream.messages.empty() ? UINT64_MAX : stream.messages.begin()->first;
+    if (first <= range.first && stream.messages.size() > stream.last_seq - first) return true;
+  }
+  for (uint64_t most = kFirstListed; range.first <= range.last; most = kMaxListed) {
+    const auto length = static_cast<size_t>(std::min(range.last - range.first + 1, most));
+    const auto listed = list_range({}, {range.first, range.first + length - 1}, length);
+    if (!listed) return listed.error();
+    if (listed.value().size() < length) return false;
+    range.first += length;
+  }
+  return true;
+}
+
 Result<uint64_t> MemorySnapshot::count(const SubjectFilter& filter, uint64_t from) {
   if (from > through_) return uint64_t{0};
   bool by_subjects = false;

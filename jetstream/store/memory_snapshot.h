@@ -24,6 +24,7 @@ class MemorySnapshot final : public Snapshot {
   Result<std::vector<uint64_t>> list_range(const SubjectFilter& filter, SequenceRange range,
                                            size_t most) override;
   Result<uint64_t> count(const SubjectFilter& filter, uint64_t from) override;
+  Result<bool> has_all(SequenceRange range) override;
   Result<std::vector<uint64_t>> last_each(const SubjectFilter& filter, uint64_t through,
                                           size_t limit) override;
 

@@ -248,6 +248,8 @@ class Snapshot {
   virtual Result<uint64_t> count(const SubjectFilter& filter, uint64_t from) = 0;
   virtual Result<std::vector<uint64_t>> last_each(const SubjectFilter& filter, uint64_t through,
                                                   size_t limit) = 0;
+  // Whether each sequence of the range has a message. It does not look beyond the range.
+  virtual Result<bool> has_all(SequenceRange range) = 0;
 };
 
 class Store {

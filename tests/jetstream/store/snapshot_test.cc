@@ -29,6 +29,27 @@ Sequences rising(uint64_t first, uint64_t last) {
   return all;
 }
 
+TEST_CASE_TEMPLATE("a snapshot knows whether a range lacks a message", Kind, KINDS) {
+  Fixture<Kind> f;
+  f.make({.max_msgs_per_subject = 1});
+  const auto write = [&f](int key) { f.add("kv." + std::to_string(key), std::string(200, 'x')); };
+  for (int key = 1; key <= 100; ++key) write(key);
+  for (const int replaced : {1, 90, 20, 21, 100}) {
+    f.settle();
+    auto taken = f.store->snapshot(f.id);
+    REQUIRE(taken.ok());
+    Snapshot& snapshot = *taken.value();
+    const Sequences stored = snapshot.list({}, 1, 1000).value();
+    write(replaced);
+    f.settle();
+    CHECK(snapshot.has_all({201, 200}).value());
+    for (uint64_t first = 1; first < 110; first += 10)
+      for (uint64_t last = first; last < 110; ++last)
+        REQUIRE(snapshot.has_all({first, last}).value() ==
+                std::ranges::includes(stored, rising(first, last)));
+  }
+}
+
 TEST_CASE_TEMPLATE("a snapshot has what is replaced or deleted later, and nothing new", Kind,
                    KINDS) {
   Fixture<Kind> f;
