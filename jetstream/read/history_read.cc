@@ -11,9 +11,6 @@ namespace pipit::js {
 namespace {
 
 constexpr size_t kHistoryListed = 512;  // sequences for one batch
-constexpr uint64_t kShortRange = 4096;  // sequences
-constexpr uint64_t kProbedRange = 64;   // sequences
-
 constexpr int64_t kStepNs = 5'000'000;
 
 using Sequences = std::vector<uint64_t>;
@@ -41,7 +38,7 @@ class HistoryRead::Work {
         snapshot_(std::move(snapshot)),
         filter_(filter_for(query)),
         older_(*snapshot_, filter_, {1, query.position}, Want::last,
-               query.count > 0 || query.wants_previous ? query.count + 1 : 0),
+               finds_previous() ? query.count + 1 : 0),
         newer_(*snapshot_, filter_,
                {std::min(query.position, snapshot_->through()) + 1, UINT64_MAX}, Want::first,
                kHistoryListed) {}
@@ -61,7 +58,7 @@ class HistoryRead::Work {
       if (!before_gap_->found().empty()) batch_.previous = before_gap_->found().front();
     }
     while (next_range_ < end_range_) {
-      PIPIT_TRY(examine_next_ranges());
+      PIPIT_TRY(examine(next_range_++));
       if (now() > deadline_ns) break;
     }
     return next_range_ >= end_range_;
@@ -69,6 +66,18 @@ class HistoryRead::Work {
   HistoryBatch& batch() { return batch_; }
 
  private:
+  bool finds_previous() const {
+    return query_.count > 0 || query_.since_ns != 0 || query_.wants_previous;
+  }
+
+  // The sequence after which the first range begins. The times of removed messages are unknown, so the range of a start time
+  // includes the sequences that are missing just before it.
+  uint64_t start() const {
+    if (query_.count > 0) return batch_.previous;
+    if (query_.since_ns == 0 || query_.position == 0) return query_.position;
+    return batch_.previous != 0 ? batch_.previous : query_.position - 1;
+  }
+
   Result<void> read(HistoryBatch& batch) {
     Sequences listed = older_.found();
     const bool is_all = query_.position >= snapshot_->through() ||
@@ -106,29 +115,6 @@ class HistoryRead::Work {
     return {};
   }
 
-  // Whether the stream has every sequence after `after`, up to `last`. `after` never decreases. A count may walk a whole
-  // segment, so short ranges are listed. In memory, each count of a stream with holes walks to its end, so long ranges are
-  // then listed as well. A first, small list suffices where many are missing.
-  Result<bool> has_all_between(uint64_t after, uint64_t last) {
-    const bool may_count = !(has_hole_ && stream_.config.storage == StorageKind::memory);
-    after = std::max(after, listed_through_);
-    for (uint64_t most = kProbedRange; after < last; most = kShortRange) {
-      const uint64_t count = std::min(last - after, most);
-      const auto all =
-          snapshot_->list_range({}, {after + 1, after + count}, static_cast<size_t>(count));
-      if (!all) return all.error();
-      if (all.value().size() < count) return false;
-      listed_through_ = after += count;
-      if (may_count && last - after > kShortRange) break;
-    }
-    if (last <= after) return true;
-    const auto from_first = snapshot_->count({}, after + 1),
-               behind = snapshot_->count({}, last + 1);
-    if (!from_first) return from_first.error();
-    if (!behind) return behind.error();
-    return from_first.value() - behind.value() == last - after;
-  }
-
   // False if a limit or rollups apply to each of several subjects, or messages have their own times to live.
   bool removes_oldest_first() const {
     const StreamConfig& config = stream_.config;
@@ -142,54 +128,38 @@ class HistoryRead::Work {
     return removes_oldest_first() && previous != 0 && previous >= query_.origin.first_seq;
   }
 
-  // Whether the ranges from `first` to `last` have every sequence whose absence could be a gap.
-  Result<bool> are_complete(size_t first, size_t last) {
-    const uint64_t start = query_.count > 0 ? batch_.previous : query_.position;
-    uint64_t after = first == 0 ? start : batch_.messages[first - 1].seq;
-    if (follows_kept_message(first)) after = std::max(after, query_.origin.known_through);
-    return has_all_between(
-        after, last < batch_.messages.size() ? batch_.messages[last].seq - 1 : batch_.through);
-  }
-
-  Result<void> begin_gaps() {
-    batch_.gaps.resize(batch_.messages.size() + 1);
-    if (!query_.wants_gaps) return {};
-    next_range_ = 1;
-    stride_ = end_range_ = query_.backwards ? batch_.messages.size() : batch_.gaps.size();
-    if (query_.backwards) {
-      // The next page ends before this range. A request for one message must not wait for a copy's origin.
-      if (batch_.previous != 0 && !follows_kept_message(0)) next_range_ = 0;
-      return {};
-    }
-    const auto is_complete = are_complete(0, 0);
+  Result<void> examine(size_t range) {
+    uint64_t after = range == 0 ? start() : batch_.messages[range - 1].seq;
+    const uint64_t last =
+        range < batch_.messages.size() ? batch_.messages[range].seq - 1 : batch_.through;
+    const bool follows_kept = follows_kept_message(range);
+    if (follows_kept) after = std::max(after, query_.origin.known_through);
+    batch_.gaps[range] = HistoryGap::none;
+    if (after >= last) return {};
+    const auto is_complete = snapshot_->has_all({after + 1, last});
     if (!is_complete) return is_complete.error();
-    if (is_complete.value()) return {};
-    next_range_ = 0;
-    stride_ = 1;
-    if (removes_oldest_first() && !query_.wants_previous && query_.count == 0)
-      before_gap_.emplace(*snapshot_, filter_, store::SequenceRange{1, query_.position}, Want::last,
-                          1);
+    if (!is_complete.value())
+      batch_.gaps[range] = follows_kept ? HistoryGap::undecided : HistoryGap::possible;
     return {};
   }
 
-  // Examines many ranges at once while they are complete, and bisects them otherwise.
-  Result<void> examine_next_ranges() {
-    stride_ = std::min(stride_, end_range_ - next_range_);
-    const auto is_complete = are_complete(next_range_, next_range_ + stride_ - 1);
-    if (!is_complete) return is_complete.error();
-    const bool is_leading = next_range_ == 0 && !query_.backwards;
-    if (!is_complete.value() && !is_leading) has_hole_ = true;
-    if (is_complete.value()) {
-      next_range_ += stride_;
-      stride_ *= 2;
-    } else if (stride_ > 1) {
-      stride_ /= 2;
-    } else {
-      batch_.gaps[next_range_] =
-          follows_kept_message(next_range_) ? HistoryGap::undecided : HistoryGap::possible;
-      ++next_range_;
+  Result<void> begin_gaps() {
+    batch_.position = query_.since_ns != 0 ? start() : query_.position;
+    batch_.gaps.resize(batch_.messages.size() + 1);
+    if (!query_.wants_gaps) return {};
+    next_range_ = 1;
+    end_range_ = query_.backwards ? batch_.messages.size() : batch_.gaps.size();
+    if (query_.backwards) {
+      // The next page ends before this range. A request for one message must not wait for a copy's origin.
+      if (batch_.previous != 0 && (query_.count > 1 || !follows_kept_message(0))) next_range_ = 0;
+      return {};
     }
-    if (is_leading) stride_ = end_range_;
+    PIPIT_TRY(examine(0));
+    if (batch_.gaps.front() == HistoryGap::none || finds_previous() || !removes_oldest_first())
+      return {};
+    before_gap_.emplace(*snapshot_, filter_, store::SequenceRange{1, query_.position}, Want::last,
+                        1);
+    next_range_ = 0;
     return {};
   }
 
@@ -203,10 +173,6 @@ class HistoryRead::Work {
   size_t bytes_ = 0;
   size_t next_range_ = 0,
          end_range_ = 0;  // the entries of batch_.gaps that are still to be examined
-  size_t stride_ = 1;     // how many of them are examined next
-  uint64_t listed_through_ =
-      0;                   // has_all_between() need not look at sequences up to this one again
-  bool has_hole_ = false;  // a sequence is missing after a stored message
 };
 
 HistoryRead::HistoryRead(SetupRef stream, HistoryQuery query)
@@ -216,20 +182,20 @@ HistoryRead::~HistoryRead() = default;
 
 std::optional<Result<HistoryBatch>> HistoryRead::step(RangeSearch::Now now) {
   if (work_ == nullptr) {
-    auto snapshot = stream_->store->snapshot(stream_->id);
-    if (!snapshot) return Result<HistoryBatch>(snapshot.take_error());
+    // This precedes the snapshot, so that a message that is removed in between leaves a gap.
     if (query_.since_ns != 0) {
       auto first = stream_->store->first_since(stream_->id, query_.since_ns);
       if (!first) return Result<HistoryBatch>(first.take_error());
       query_.position = first.value() - 1;
     }
+    auto snapshot = stream_->store->snapshot(stream_->id);
+    if (!snapshot) return Result<HistoryBatch>(snapshot.take_error());
     work_ = std::make_unique<Work>(*stream_, query_, std::move(snapshot).value());
   }
   Result<bool> done = work_->run(now);
   if (done && !done.value()) return std::nullopt;
   const std::unique_ptr<Work> work = std::move(work_);
   if (!done) return Result<HistoryBatch>(done.take_error());
-  work->batch().position = query_.position;
   return Result<HistoryBatch>(std::move(work->batch()));
 }
 

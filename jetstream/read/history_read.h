@@ -55,7 +55,7 @@ struct HistoryBatch {
   uint64_t through = 0;    // no other matching message follows them up to this sequence
   bool is_at_end = false;  // `through` was the end of the stream
   // One entry for the range before each message, and a last one for the rest up to `through`. A backward read examines only the
-  // ranges between its messages, and the one after `previous`, which it never leaves undecided.
+  // ranges between its messages, and the one after `previous`, which it never leaves undecided if `count` is 1.
   std::vector<HistoryGap> gaps;
   uint64_t position = 0;  // that of the query, or the one that was found for its `since_ns`
 };

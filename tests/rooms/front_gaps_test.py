@@ -4,16 +4,49 @@ the removals in one room are no gap for another.
 
     front_gaps_test.py PIPIT [CASE...]
 """
+import contextlib
+import json
 import sys
+import time
+from collections.abc import Callable, Iterator
 
 from tests.leaf.joined import cases
-from tests.rooms.front_history_test import await_history, events, following, older
+from tests.rooms.front_copies_test import hub_with_rights
+from tests.rooms.front_history_test import await_history, copy_info, events, following, older
 from tests.rooms.history_test import Stored, store, take, take_mark
-from tests.rooms.site import GENUINE, PIPIT, Site
+from tests.rooms.site import CLUSTER, GENUINE, PIPIT, Front, Site
 from tests.support.nats_client import NatsClient
 from tests.support.server_process import check, equal, tap, wait_until
 
 BINARY = sys.argv[1]
+HUB_PATIENCE_S = 2
+ROLLUP = b"NATS/1.0\r\nNats-Rollup: sub\r\n\r\n"
+
+
+class LateHubError(AssertionError):
+    """A check has failed after so long that the front may have stopped waiting for its hub, and rightly reported a gap."""
+
+
+@contextlib.contextmanager
+def needing_the_hub() -> Iterator[None]:
+    began = time.monotonic()
+    try:
+        yield
+    except AssertionError as error:
+        if time.monotonic() - began < HUB_PATIENCE_S or "gap" not in str(error):
+            raise
+        raise LateHubError(error) from error
+
+
+def play(hub: str, *scenes: Callable[[str], None]) -> None:
+    """Each scene has to pass. Only a late hub gives it further attempts."""
+    for scene in scenes:
+        for _ in range(3):
+            with contextlib.suppress(LateHubError):
+                scene(hub)
+                break
+        else:
+            scene(hub)
 
 
 def count_reported_jumps(page: NatsClient, seen: int, last: int) -> int:
@@ -69,25 +102,94 @@ def a_busy_neighbour(hub: str) -> None:
         equal(take(page), [Stored("1", 1, 0)])
         front.line.cut()
         store(site.backend, "chat.b", *range(2, 30))
-        front.line.heal()
-        await_history(client, range(25, 30), "chat.b")
-        late = following(front, "AFTER.1+mark")
-        equal(take_mark(late), 1)
-        store(site.backend, "chat.b", *range(30, 60))
-        store(site.backend, "chat.a", 60)
-        await_history(client, [1, 60])
-        equal([each.get("gap") for each in older(client)["messages"]], [None, None])
-        equal(take(page) + take(late), [Stored("60", 60, 1)] * 2)
+        with needing_the_hub():
+            front.line.heal()
+            await_history(client, range(25, 30), "chat.b")
+            late = following(front, "AFTER.1+mark")
+            equal(take_mark(late), 1)
+            store(site.backend, "chat.b", *range(30, 60))
+            store(site.backend, "chat.a", 60)
+            await_history(client, [1, 60])
+            messages = older(client)["messages"]
+            check([each.get("gap") for each in messages] == [None, None], messages)
+            equal(take(page) + take(late), [Stored("60", 60, 1)] * 2)
+
+
+def small_front(site: Site) -> Front:
+    """It has the manual's permissions, and too little memory to copy what hold_back_copy() stores."""
+    front = site.front(is_cut=True)
+    config = front.config.read_text().replace("jetstream {", "jetstream { max_memory_store: 100KB,")
+    front.config.write_text(config if site.kind == CLUSTER else config.replace("app:app@", "front:front@"))
+    front.restart()
+    front.line.heal()
+    front.await_line()
+    return front
+
+
+def hold_back_copy(site: Site) -> None:
+    for number in range(3):
+        store(site.backend, f"chat.large{number}", "x" * 200_000)
+
+
+def a_lagging_copy(hub: str) -> None:
+    """The copy has the previous message of each reader. Only the hub knows that rooms b and c have lost the next one."""
+    with Site(BINARY, hub, streams={}, minute_s=60, hub_config=hub_with_rights()) as site:
+        site.create_stream("CHAT", subjects=["chat.*"], max_msgs_per_subject=3, storage="memory")
+        front = small_front(site)
+        pages = {room: following(front, "AFTER.0", f"chat.{room}") for room in "ab"}
+        for seq, room in enumerate("abc", 1):
+            store(site.backend, f"chat.{room}", seq)
+        equal(take(pages["a"]) + take(pages["b"]), [Stored("1", 1, 0), Stored("2", 2, 0)])
+        client = front.backend()
+        await_history(client, [3], "chat.c")
+        front.line.cut()
+        for seq, room in enumerate("bbacccab", 4):
+            store(site.backend, f"chat.{room}", seq)
+        hold_back_copy(site)
+        for room in "bc":
+            store(site.backend, f"chat.{room}", "displaces")
+        with needing_the_hub():
+            front.line.heal()
+            equal(take(pages["a"], 2), [Stored("6", 6, 1), Stored("10", 10, 6)])
+        equal(take(pages["b"]), [Stored("5", 5, 2, "removed")])
+        newest = json.loads(client.request("$PIPIT.BEFORE.10.2.chat.c").data)["messages"]
+        equal([(each["seq"], each.get("gap")) for each in newest], [(8, True), (9, None)])
+        check(copy_info(client)["state"]["last_seq"] < 15, "the copy has caught up")
+
+
+def a_lagging_copy_with_rollups(hub: str) -> None:
+    """It has more rooms than the front queries at once."""
+    with Site(BINARY, hub, streams={}, minute_s=60, hub_config=hub_with_rights()) as site:
+        site.create_stream("CHAT", subjects=["chat.*"], allow_rollup_hdrs=True, storage="memory")
+        front = small_front(site)
+        page, rooms = front.page("ben"), range(1, 21)
+        for room in rooms:
+            page.subscribe(f"$PIPIT.AFTER.0.chat.{room}", 100 + room)
+            store(site.backend, f"chat.{room}", "old")
+            equal(take(page), [Stored("old", room, 0)])
+        front.line.cut()
+        store(site.backend, "chat.1", "lost")
+        site.backend.request("chat.1", "new", ROLLUP)
+        for room in rooms[1:]:
+            store(site.backend, f"chat.{room}", "new")
+        hold_back_copy(site)
+        with needing_the_hub():
+            front.line.heal()
+            equal(sorted(take(page, len(rooms))),
+                  [Stored("new", 21 + room, room, "removed" if room == 1 else "") for room in rooms])
+        check(copy_info(front.backend())["state"]["last_seq"] < 44, "the copy has caught up")
+        wait_until(lambda: not any(name.startswith("read_") for name in site.api("CONSUMER.NAMES.CHAT")["consumers"] or []))
+
+
+SCENES = a_limit_of_the_stream, a_limit_of_each_room, a_busy_neighbour, a_lagging_copy, a_lagging_copy_with_rollups
 
 
 def test_a_pipit_hub() -> None:
-    for scene in (a_limit_of_the_stream, a_limit_of_each_room, a_busy_neighbour):
-        scene(PIPIT)
+    play(PIPIT, *SCENES)
 
 
 def test_a_genuine_hub() -> None:
-    for scene in (a_limit_of_the_stream, a_limit_of_each_room, a_busy_neighbour):
-        scene(GENUINE)
+    play(GENUINE, *SCENES)
 
 
 def test_without_its_hub_a_front_reports_what_it_cannot_decide() -> None:

@@ -424,6 +424,22 @@ def a_subscription_starts_at_a_time():
                 error_of(lambda start=start, user=user, server=server: follow(server, f"{start}.chat.a", user))
 
 
+def a_gap_at_a_start_time() -> None:
+    for storage in "file", "memory":
+        with started(OPEN) as server, log_in(server) as boss:
+            create(boss, storage=storage, max_msgs_per_subject=2)
+            store(boss, "chat.a", 1)
+            early = next_millisecond()
+            store(boss, "chat.b", 2, 3, 4)
+            late = next_millisecond()
+            store(boss, "chat.a", 5)
+            store(boss, "chat.c", 6)
+            for ms, room, first in ((early, "b", Stored("3", 3, 0, "removed")), (early, "*", Stored("3", 3, 1, "removed")),
+                                    (early, "a", Stored("5", 5, 1)), (late, "*", Stored("5", 5, 4)),
+                                    (late, "c", Stored("6", 6, 0))):
+                equal(take(follow(server, f"AFTER.{ms}ms.chat.{room}")), [first])
+
+
 def the_log_names_mistakes():
     with started(OPEN) as server, log_in(server) as boss:
         server.wait_log(r'WRN.*lists the stream "CHAT", which does not exist yet')
@@ -623,7 +639,7 @@ def a_long_search_takes_turns():
 
 
 if __name__ == "__main__":
-    run([a_long_search_takes_turns, a_subscription_starts_at_a_time, the_log_names_mistakes,
+    run([a_long_search_takes_turns, a_subscription_starts_at_a_time, a_gap_at_a_start_time, the_log_names_mistakes,
          stored_messages_then_new_ones, a_publisher_cannot_forge, permissions, accounts, reloads, removed_messages,
          a_stream_comes_and_goes, a_stream_is_restored, a_restart, copies, a_maximum_ends_it, scrolling_back,
          readers_join_while_messages_come, the_caught_up_marker, a_slow_reader_gets_the_marker_when_it_lacks_nothing,

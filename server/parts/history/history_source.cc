@@ -250,7 +250,7 @@ void HistorySource::start_reads() {
     query.since_ns = at->second->since_ns;
     query.wants_previous = false;
     query.max_bytes = batch_bytes();
-    query.origin = removals_at_origin(reactor_.broker(), account_, *stream());
+    query.origin = removals_at_origin(reactor_.broker(), account_, *stream(), feed.subject);
     for (; at != waiting_.end() && at->first == last_started_; at = waiting_.erase(at)) {
       HistoryReader& reader = *at->second;
       query.position = std::min(query.position, reader.position);
@@ -323,7 +323,9 @@ void HistorySource::send_batch(HistoryReader& reader, const js::HistoryBatch& ba
     const auto newer =
         std::ranges::upper_bound(messages, reader.position, {}, &HistoryMessage::seq);
     next = newer - std::min(newer - next, static_cast<std::ptrdiff_t>(count));
-    if (next != messages.end()) reader.position = next->seq() - 1;
+    // A gap between the previous message and the first one is reported, too.
+    const uint64_t previous = next == messages.begin() ? batch.previous : std::prev(next)->seq();
+    if (next != messages.end()) reader.position = previous != 0 ? previous : next->seq() - 1;
   }
   const bool is_first = next == messages.begin();
   if (!std::exchange(reader.knows_previous, true))
@@ -379,7 +381,8 @@ void HistorySource::send_batch(HistoryReader& reader, const js::HistoryBatch& ba
 
 void HistorySource::meet_gap(HistoryReader& reader, js::HistoryGap gap, uint64_t last_seq) {
   if (gap == js::HistoryGap::none || reader.position >= last_seq || reader.gap != Gap::none) return;
-  if (gap == js::HistoryGap::possible || !can_decide_gap(reactor_, account_, *stream(), last_seq)) {
+  if (gap == js::HistoryGap::possible ||
+      !can_decide_gap(reactor_, account_, *stream(), reader.feed->subject, last_seq)) {
     reader.gap = Gap::removed;
     return;
   }
@@ -390,7 +393,7 @@ void HistorySource::meet_gap(HistoryReader& reader, js::HistoryGap gap, uint64_t
 
 void HistorySource::end_pause(HistoryReader& reader) {
   if (reader.undecided_seq != 0 &&
-      awaits_removals(reactor_, account_, *stream(), reader.undecided_seq))
+      awaits_removals(reactor_, account_, *stream(), reader.feed->subject, reader.undecided_seq))
     reactor_.timers().arm(reader, reactor_.after(fronts::kHubPollNs));
   else
     queue(reader);

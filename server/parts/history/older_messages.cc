@@ -138,8 +138,8 @@ bool OlderMessages::has_reached(Request& request) {
                     request.ahead_since_ns) != CopyReach::behind)
     request.ahead_since_ns = 0;
   const bool awaits_hub =
-      request.undecided_seq != 0 &&
-      awaits_removals(reactor_, *request.account, *request.stream, request.undecided_seq);
+      request.undecided_seq != 0 && awaits_removals(reactor_, *request.account, *request.stream,
+                                                    request.query.subject, request.undecided_seq);
   if (request.ahead_since_ns == 0 && !awaits_hub) return true;
   if (!timer_.armed()) reactor_.timers().arm(timer_, reactor_.after(fronts::kHubPollNs));
   return false;
@@ -175,7 +175,8 @@ void OlderMessages::start_reads() {
     if (at->is_long) searching.insert(at->client.cid);
     if (at->reading == nullptr && !searching.contains(at->client.cid)) {
       at->reading = std::make_shared<char>();
-      at->query.origin = removals_at_origin(reactor_.broker(), *at->account, *at->stream);
+      at->query.origin =
+          removals_at_origin(reactor_.broker(), *at->account, *at->stream, at->query.subject);
       read_on_worker(
           reactor_, *at->account, at->stream, at->query, at->reading,
           [this, number = at->number](Result<js::HistoryBatch>& batch) { on_read(number, batch); },
@@ -190,7 +191,8 @@ bool OlderMessages::defers(Request& request, const js::HistoryBatch& batch) {
   if (request.undecided_seq != 0 || std::ranges::count(batch.gaps, js::HistoryGap::undecided) == 0)
     return false;
   const uint64_t last_seq = batch.messages.back().seq;
-  if (!can_decide_gap(reactor_, *request.account, *request.stream, last_seq)) return false;
+  if (!can_decide_gap(reactor_, *request.account, *request.stream, request.query.subject, last_seq))
+    return false;
   request.undecided_seq = last_seq;
   request.reading = nullptr;
   request.is_long = false;

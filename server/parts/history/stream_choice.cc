@@ -125,25 +125,26 @@ fronts::CopyCondition condition_of_copy(const Broker& broker, const Account& acc
 }
 
 js::OriginRemovals removals_at_origin(const Broker& broker, const Account& account,
-                                      const js::StreamSetup& stream) {
+                                      const js::StreamSetup& stream, const std::string& subject) {
   if (!is_copy(account, stream)) return {};
-  const fronts::OriginState hub = broker.fronts->origins().get(account, stream.name());
+  const fronts::OriginState hub =
+      broker.fronts->origins().of_subject(account, stream.name(), subject);
   if (hub.created_ns == fronts::origin_created_ns(stream.config))
     return {hub.first_seq, hub.known_through};
   return {.known_through = fronts::has_removing_limit(stream.config) ? 0 : UINT64_MAX};
 }
 
 bool awaits_removals(Reactor& reactor, const Account& account, const js::StreamSetup& copy,
-                     uint64_t seq) {
-  return reactor.broker().fronts->origins().awaits_removals(account, copy.name(), seq,
+                     const std::string& subject, uint64_t seq) {
+  return reactor.broker().fronts->origins().awaits_removals(account, copy.name(), subject, seq,
                                                             reactor.now_ns());
 }
 
 bool can_decide_gap(Reactor& reactor, const Account& account, const js::StreamSetup& copy,
-                    uint64_t seq) {
+                    const std::string& subject, uint64_t seq) {
   // The hub may have answered during the read.
-  return awaits_removals(reactor, account, copy, seq) ||
-         removals_at_origin(reactor.broker(), account, copy).known_through >= seq;
+  return awaits_removals(reactor, account, copy, subject, seq) ||
+         removals_at_origin(reactor.broker(), account, copy, subject).known_through >= seq;
 }
 
 uint64_t identity_of_stream(const Account& account, const js::StreamSetup& stream) {

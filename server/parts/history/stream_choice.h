@@ -43,16 +43,16 @@ bool is_copy(const Account& account, const js::StreamSetup& stream);
 fronts::CopyCondition condition_of_copy(const Broker& broker, const Account& account,
                                         const std::string& stream);
 
-// For a query of `stream` that starts after this call.
+// For a query of `subject` that starts after this call.
 js::OriginRemovals removals_at_origin(const Broker& broker, const Account& account,
-                                      const js::StreamSetup& stream);
+                                      const js::StreamSetup& stream, const std::string& subject);
 // See Origins::awaits_removals().
 bool awaits_removals(Reactor& reactor, const Account& account, const js::StreamSetup& copy,
-                     uint64_t seq);
+                     const std::string& subject, uint64_t seq);
 // Whether a later read can decide a gap that ends at `seq`, and that was js::HistoryGap::undecided. If so, the caller polls
 // awaits_removals() and reads again. Otherwise it reports the gap.
 bool can_decide_gap(Reactor& reactor, const Account& account, const js::StreamSetup& copy,
-                    uint64_t seq);
+                    const std::string& subject, uint64_t seq);
 
 // Whether a copy has reached a page's position, which the page may have from another front-end
 // server.

@@ -16,11 +16,22 @@
 namespace pipit::fronts {
 namespace {
 
+struct InfoReplica {
+  bool is_current = false;
+};
+constexpr proto::JsonField<InfoReplica> kInfoReplicaFields[] = {
+    {"current", [](proto::JsonReader& json, InfoReplica& out) { json.read(out.is_current); }}};
+constexpr proto::JsonShape<InfoReplica> kInfoReplica{"PeerInfo", kInfoReplicaFields};
+
 struct InfoCluster {
   std::string leader;
+  std::vector<InfoReplica> replicas;
 };
 constexpr proto::JsonField<InfoCluster> kInfoClusterFields[] = {
-    {"leader", [](proto::JsonReader& json, InfoCluster& out) { json.read(out.leader); }}};
+    {"leader", [](proto::JsonReader& json, InfoCluster& out) { json.read(out.leader); }},
+    {"replicas", [](proto::JsonReader& json, InfoCluster& out) {
+       json.read(out.replicas, kInfoReplica, true);
+     }}};
 constexpr proto::JsonShape<InfoCluster> kInfoCluster{"ClusterInfo", kInfoClusterFields};
 
 struct InfoAnswer {
@@ -79,6 +90,8 @@ Result<OriginInfo> OriginInfo::read(const Result<std::string>& reply) {
   info.counts = answer.counts;
   info.bytes = reply->size();
   info.has_leader = !answer.cluster || !answer.cluster->leader.empty();
+  info.has_stale_replica =
+      answer.cluster && !std::ranges::all_of(answer.cluster->replicas, &InfoReplica::is_current);
   std::ranges::sort(answer.deleted);
   for (const int64_t number : answer.deleted) {
     const auto seq = static_cast<uint64_t>(number);

@@ -25,6 +25,9 @@ constexpr int kMaxWaits = 20;
 constexpr int64_t kWaitNs = 25 * kNsPerMs;
 // The minimum interval between hub queries for browsers that read beyond the copy's end.
 constexpr int64_t kAskPauseNs = 100 * kNsPerMs;
+// Each query of a subject costs the hub a consumer, so their rate is limited.
+constexpr size_t kMaxSubjectQueries = 16;
+constexpr int64_t kQueryPauseNs = 50 * kNsPerMs;
 // The worker drops its tasks when the account loses JetStream.
 constexpr int64_t kLostRoundNs = 90 * kNsPerSecond;
 // A cluster may give one wrong answer, or none, while a leader changes.
@@ -39,6 +42,10 @@ constexpr uint64_t kSmallStreamBytes = uint64_t{16} << 20, kLargePart = 16;
 constexpr uint64_t kFilledBytesPerSecond = 256 << 10;
 constexpr int kMaxFillDoublings = 10;
 
+bool removes_by_subject(const js::StreamConfig& config) {
+  return config.max_msgs_per_subject > 0 || config.allow_rollup;
+}
+
 }  // namespace
 
 StreamCopy::StreamCopy(Front& front, Origins& origins, std::string name)
@@ -46,8 +53,9 @@ StreamCopy::StreamCopy(Front& front, Origins& origins, std::string name)
   origins_.add(
       front_.account(), name_, [this, &home = front_.reactor(), life = std::weak_ptr(life_)] {
         home.mailbox().post([this, &home, life] {
-          if (!life.expired())
-            home.timers().arm(ask_timer_, std::max(home.now_ns(), origin_.asked_ns + kAskPauseNs));
+          if (life.expired()) return;
+          query_subjects_soon();
+          home.timers().arm(ask_timer_, std::max(home.now_ns(), origin_.asked_ns + kAskPauseNs));
         });
       });
   check_rights();
@@ -56,6 +64,7 @@ StreamCopy::StreamCopy(Front& front, Origins& origins, std::string name)
 StreamCopy::~StreamCopy() {
   front_.reactor().timers().cancel(wait_timer_);
   front_.reactor().timers().cancel(ask_timer_);
+  front_.reactor().timers().cancel(query_timer_);
   origins_.remove(front_.account(), name_);
 }
 
@@ -123,6 +132,23 @@ void StreamCopy::on_ask() {
     if (origin.counts.last_seq < copied_seq && round_->scan == nullptr) return;
     if (origin.created_ns == origin_.created_ns) set_origin_state(origin, asked_ns, copied_seq);
   });
+}
+
+void StreamCopy::query_subjects_soon() {
+  if (origin_.takes_queries && !query_timer_.armed())
+    front_.reactor().timers().arm(query_timer_, front_.reactor().after(kQueryPauseNs));
+}
+
+void StreamCopy::query_subjects() {
+  if (front_.line() != Line::up || front_.hub_api().empty()) return;
+  // The next STREAM.INFO decides the gaps up to this sequence.
+  const uint64_t caught_up_seq = mirror_report().caught_up_seq;
+  while (queries_.running() < max_queries_) {
+    auto query = origins_.take_query(front_.account(), name_, caught_up_seq);
+    if (!query) break;
+    queries_.start(std::move(*query), state().last_seq);
+  }
+  if (queries_.running() > 0) query_subjects_soon();
 }
 
 void StreamCopy::end_round(const std::string& fault) {
@@ -197,12 +223,13 @@ uint64_t StreamCopy::newest_seq(const OriginInfo::Counts& counts) const {
 }
 
 // The origin's first sequence shows what the limits of the whole stream have removed. The copy applies max_msgs_per_subject
-// and rollups itself, but has the messages that displace older ones only when it has caught up.
+// and rollups itself, but has the messages that displace older ones only when it has caught up. Until then,
+// SubjectQueries decide the gaps.
 uint64_t StreamCopy::known_through(const OriginInfo& origin, uint64_t copied_seq) const {
   if (!has_removing_limit(origin.config)) return UINT64_MAX;
   if (!origin.has_leader) return std::min(copied_seq, origin_.known_through);
-  const bool is_by_subject = origin.config.max_msgs_per_subject > 0 || origin.config.allow_rollup;
-  if (!is_by_subject || copied_seq >= newest_seq(origin.counts)) return copied_seq;
+  if (!removes_by_subject(origin.config) || copied_seq >= newest_seq(origin.counts))
+    return copied_seq;
   return std::min(copied_seq, std::max(origin_.known_through, mirror_report().caught_up_seq));
 }
 
@@ -213,7 +240,14 @@ void StreamCopy::set_origin_state(const OriginInfo& origin, int64_t asked_ns, ui
              newest_seq(origin.counts),
              origin.counts.first_seq,
              known_through(origin, copied_seq)};
+  // An empty copy may replace another one, whose answers do not apply to it.
+  origin_.takes_queries = removes_by_subject(origin.config) && copied_seq > 0 &&
+                          origin.has_leader && !origin.has_stale_replica &&
+                          denied_for_scans_.empty();
+  // The hub's other clients need the consumers that its limit allows.
+  max_queries_ = origin.config.max_consumers > 0 ? 1 : kMaxSubjectQueries;
   origins_.set(front_.account(), name_, origin_);
+  if (origin_.known_through < copied_seq) query_subjects_soon();
 }
 
 void StreamCopy::settle() {

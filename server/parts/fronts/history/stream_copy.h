@@ -8,6 +8,7 @@
 //
 // On the reactor of its front, which outlives it.
 #pragma once
+#include <cstddef>
 #include <cstdint>
 #include <functional>
 #include <memory>
@@ -21,6 +22,7 @@
 #include "server/parts/fronts/history/copy_store.h"
 #include "server/parts/fronts/history/origin_info.h"
 #include "server/parts/fronts/history/origin_scan.h"
+#include "server/parts/fronts/history/subject_queries.h"
 #include "server/parts/history/origins.h"
 
 namespace pipit::fronts {
@@ -61,6 +63,8 @@ class StreamCopy {
   // Returns js::OriginRemovals::known_through.
   uint64_t known_through(const OriginInfo& origin, uint64_t copied_seq) const;
   void on_ask();
+  void query_subjects_soon();
+  void query_subjects();
   void check_rights();
   void settle();
   void on_settled(const CopyState& copy);
@@ -98,6 +102,9 @@ class StreamCopy {
   int failures_ = 0;
   std::string fault_;
   bool is_due_ = false;
+  SubjectQueries queries_{front_, origins_, name_};
+  size_t max_queries_ = 0;  // that may run at once
+  MemberTimer<StreamCopy> query_timer_{*this, &StreamCopy::query_subjects};
   MemberTimer<StreamCopy> wait_timer_{*this, &StreamCopy::settle};
   MemberTimer<StreamCopy> ask_timer_{*this, &StreamCopy::on_ask};
 };
