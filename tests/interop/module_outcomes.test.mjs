@@ -71,29 +71,39 @@ test("what a stream has removed before an empty room was loaded is no gap", asyn
   deepEqual(await tab.run(() => visitor.gaps), [false, false, false]);
 });
 
-test("older pages report the gap before them, and the start of a feed does not", async (t) => {
+test("the start of a feed and its older pages report the gap before them", async (t) => {
   const { world, tab } = await start(t, "max_msgs_per_subject: 1");
   for (const room of "abbcc") await world.ask(`chat.${room}`, room);
   await tab.run(() => new Promise((onLoaded) => {
     globalThis.feed = visitor.pipit.follow("chat.*", { last: 1, onLoaded, onMessage: ({ gap }) => visitor.gaps.push(gap) });
   }));
-  deepEqual(await tab.run(async () => [...visitor.gaps, (await feed.older(1))[0].gap, (await feed.older(1))[0].gap]), [false, true, false]);
+  deepEqual(await tab.run(async () => [...visitor.gaps, (await feed.older(1))[0].gap, (await feed.older(1))[0].gap]), [true, true, false]);
 });
 
-for (const [fate, subject] of [["replaced", "chat.lobby"], ["removed", "chat.other"]]) {
-  test(`a message that is ${fate} during a load is a gap`, async (t) => {
+test("a feed reports what the stream has removed since its start time", async (t) => {
+  const { world, tab } = await start(t, "max_msgs_per_subject: 1");
+  for (const text of ["lost", "kept"]) await world.ask("chat.a", text);
+  const firstGap = (...values) => tab.run((subject, options) => new Promise((resolve) => {
+    visitor.pipit.follow(subject, { ...options, onMessage: ({ gap }) => resolve(gap) });
+  }), ...values);
+  deepEqual([await firstGap("chat.a", { since: 1 }), await firstGap("chat.a", { after: 0 }), await firstGap("chat.a", {})], [true, false, false]);
+});
+
+const kFates = { replaced: ["lobby"], removed: ["other"], "stored and removed": ["lobby", "other"] };
+for (const [fate, rooms] of Object.entries(kFates)) for (const options of [{ after: 0 }, { since: 1 }]) {
+  test(`a message that is ${fate} during a load with \`${Object.keys(options)}\` is a gap`, async (t) => {
     const { world, tab } = await start(t, "max_msgs: 1");
-    await world.ask("chat.lobby", "lost");
-    await tab.run((to) => new Promise((onLoaded) => {
+    await world.ask(fate === "stored and removed" ? "chat.other" : "chat.lobby", "lost");
+    await tab.run((written, given) => new Promise((onLoaded) => {
       const { nats } = visitor.pipit, requestMany = nats.requestMany.bind(nats);
       nats.requestMany = async (...values) => {
         nats.requestMany = requestMany;
         const replies = await Array.fromAsync(await requestMany(...values));
-        await nats.request(to, "newer", { timeout: 60_000 });
+        for (const room of written) await nats.request(`chat.${room}`, "newer", { timeout: 60_000 });
         return replies;
       };
-      visitor.pipit.follow("chat.lobby", { after: 0, onLoaded, onMessage: ({ gap }) => visitor.gaps.push(gap) });
-    }), subject);
+      visitor.pipit.follow("chat.lobby", { ...given, onLoaded, onMessage: ({ gap }) => visitor.gaps.push(gap) });
+    }), rooms, options);
     await world.ask("chat.lobby", "next");
     await tab.until(() => visitor.gaps.length > 0);
     equal(await tab.run(() => visitor.gaps[0]), true);

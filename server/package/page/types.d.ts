@@ -102,7 +102,10 @@ export interface Message {
 export interface StoredMessage extends Message {
   seq: number;
   time: Date;
-  /** The stream may have removed messages between the previous one of this feed, or the load of an empty room, and this one. */
+  /**
+   * The stream may have removed messages just before this one. The oldest stored message has a gap only if the feed could have
+   * included them: they may follow its `since` or a nonzero `after`, or were removed after the feed began.
+   */
   gap: boolean;
 }
 

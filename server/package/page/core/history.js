@@ -29,6 +29,7 @@ export class History {
   #since;  // Unix milliseconds; the first message or marker turns it into a position
   #end = 0;  // the last stored sequence when the load began; Infinity: the server has not told it yet
   #expected = 0;  // the first sequence that a load has found and the feed should deliver; 0: none
+  /** @type {number | undefined} */ #searched;  // with #since: the stream's last sequence when the load began
   /** @type {boolean | undefined} */ #serverMarks;  // undefined: no request has succeeded in this session
   /** @type {number | undefined} */ #behindAt;  // when `onBehind` is due
   #isLoaded = false;
@@ -143,12 +144,14 @@ export class History {
     if (startsAtTime && !batch.times) throw new Error(kSinceUnsupported);
     this.#end = newest?.seq ?? 0;
     this.#serverMarks = batch.marks;
-    if (startsAtTime) return;
+    if (startsAtTime) {
+      if (Number(newest?.time) >= Number(this.#since)) this.#expected ||= this.#end;
+      if (!batch.partial) this.#searched ??= batch.through;
+      return;
+    }
     if (!this.#position) this.more = after === undefined ? batch.more : after > 0 && newest !== undefined;
     const position = this.#position ??= { stream: batch.stream, oldest: 0, newest: after ?? 0, time: newest?.time.getTime() ?? 0 };
     this.#expected ||= this.#end;
-    // What precedes the feed's first message is no gap.
-    if (batch.messages[0]) batch.messages[0].gap = false;
     // In an empty room, what the stream has removed so far is no gap.
     if (!this.#expected && !batch.partial) position.newest ||= batch.through;
     if (after === undefined) for (const message of batch.messages) if (position === this.#position) this.#deliver(position, message);
@@ -199,7 +202,7 @@ export class History {
   #forget() {
     ++this.#turn;
     this.#unsubscribe?.();
-    this.#position = this.#unsubscribe = this.#behindAt = undefined;
+    this.#position = this.#unsubscribe = this.#behindAt = this.#searched = undefined;
     this.more = this.#isLoaded = false;
     this.#end = this.#expected = 0;
   }
@@ -253,15 +256,17 @@ export class History {
     const hasMissed = position.newest === 0 && this.#expected > 0 && (isMark || seq > this.#expected);
     if (isMark) {
       if (hasMissed) return this.#reportLoaded();  // the first message reports the gap
-      // The first message of an empty room would repeat the marker's gap, which precedes this feed.
+      // The first message of an empty room would repeat the marker's gap, even if that precedes this feed.
       const skipsOldGap = position.newest === 0 && header("Pipit-Gap") === "removed";
-      position.newest ||= seq;
+      position.newest ||= skipsOldGap ? Math.min(seq, this.#searched ?? seq) : seq;
       if (skipsOldGap) this.#subscribe(session);
       return this.#reportLoaded();
     }
     session.storedAt = performance.now();
     if (!position.oldest) this.more = previous > 0;
-    const gap = header("Pipit-Gap") === "removed" && (position.newest > 0 || this.#isLoaded || hasMissed);
+    // A feed that asks for no sequence or time, and begins with the oldest stored message, has missed nothing.
+    const mayHaveMissed = position.newest > 0 || previous > 0 || this.#since !== undefined || this.#isLoaded;
+    const gap = hasMissed || (mayHaveMissed && header("Pipit-Gap") === "removed");
     this.#deliver(position, Object.assign(messageOf(raw), { seq, time: new Date(header("Nats-Time-Stamp")), gap }));
     if (!this.#isLoaded && position === this.#position && seq >= this.#end) this.#passedEnd();
   }
