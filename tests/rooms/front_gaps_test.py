@@ -152,8 +152,9 @@ def a_lagging_copy(hub: str) -> None:
             front.line.heal()
             equal(take(pages["a"], 2), [Stored("6", 6, 1), Stored("10", 10, 6)])
         equal(take(pages["b"]), [Stored("5", 5, 2, "removed")])
-        newest = json.loads(client.request("$PIPIT.BEFORE.10.2.chat.c").data)["messages"]
-        equal([(each["seq"], each.get("gap")) for each in newest], [(8, True), (9, None)])
+        # A comparison with the hub soon removes message 3 from the copy. The history then begins at 8, without a gap.
+        newest = json.loads(client.request("$PIPIT.BEFORE.10.2.chat.c").data)
+        equal([(each["seq"], "gap" in each) for each in newest["messages"]], [(8, newest["more"]), (9, False)])
         check(copy_info(client)["state"]["last_seq"] < 15, "the copy has caught up")
 
 
