@@ -28,7 +28,8 @@ struct PublishResult {
     unknown,    // no decision to report, but the subscriber will still receive the message
     postponed,  // the stream waits for a read or for the rest of a batch; another result follows
     accepted,
-    declined,  // rejected, or a duplicate
+    duplicate,
+    rejected,
   };
   Kind kind = Kind::unknown;
   // The address of the subject, which all receivers of one publish share. Null in the result that follows `postponed`.
@@ -70,23 +71,27 @@ class PublishResults {
   std::vector<PublishResult> results_;
 };
 
-// Accompanies one message through its stream, on that reactor. If its last owner releases it without accept(), on any thread, it
-// reports the message as declined.
+// Accompanies one message through its stream, on that reactor. If its last owner releases it without a decision, on any thread, it
+// reports the message as rejected.
 class PublishReport : public std::enable_shared_from_this<PublishReport> {
  public:
   PublishReport(std::shared_ptr<PublishResults> results, PublishResult result)
       : results_(std::move(results)), result_(std::move(result)) {}
   PublishReport(const PublishReport&) = delete;
-  ~PublishReport() { send(PublishResult::Kind::declined); }
+  ~PublishReport() { send(PublishResult::Kind::rejected); }
 
   static std::shared_ptr<PublishReport> keep(PublishReport* report) {
     return report == nullptr ? nullptr : report->shared_from_this();
   }
-  // Has no effect after accept().
+  // Has no effect after a decision.
   void postpone() { send(PublishResult::Kind::postponed); }
   void accept(AcceptedMessage message) {
     result_.accepted = std::move(message);
     send(PublishResult::Kind::accepted);
+    results_.reset();
+  }
+  void mark_duplicate() {
+    send(PublishResult::Kind::duplicate);
     results_.reset();
   }
 

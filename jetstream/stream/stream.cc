@@ -192,8 +192,10 @@ void Stream::take(const HostMessage& message, store::Patience patience) {
 
 Verdict Stream::check(Publish& publish, uint64_t failures) {
   Verdict verdict = ingest_.check(*setup_, publish, failures);
-  if (verdict.kind != Verdict::Kind::duplicate || setup_->schedules == 0 ||
-      setup_->ack_when == AckWhen::at_once || publish.asks[PublishHeader::schedule].empty())
+  if (verdict.kind != Verdict::Kind::duplicate) return verdict;
+  if (publish.report != nullptr) publish.report->mark_duplicate();
+  if (setup_->schedules == 0 || setup_->ack_when == AckWhen::at_once ||
+      publish.asks[PublishHeader::schedule].empty())
     return verdict;
   const auto entry = schedules_.complete(*setup_, verdict.seq, shard_.clock().system_ns());
   if (entry) {

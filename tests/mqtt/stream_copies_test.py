@@ -81,6 +81,24 @@ def case_the_stream_alone_decides_what_is_new():
             expect(home, ["corrected", "same", "recreated", "run", "run"], names)
 
 
+def case_a_rejected_republish_is_queued_until_its_ttl_ends():
+    with offline_sessions() as home, home.program() as program:
+        create(home, "a")  # rejects Nats-TTL
+        create(home, "orders", subjects=["orders"], allow_msg_ttl=True, duplicate_window=100_000_000,
+               republish={"src": "orders", "dest": "cmd.a"})
+
+        def order(payload, *fields):
+            return not json.loads(program.request("orders", payload, header_block(fields)).data).get("duplicate")
+
+        for ttl in (b"1h", b"1s"):
+            order(ttl, (b"Nats-TTL", ttl), (b"Nats-Msg-Id", ttl))
+        for _ in range(2):
+            wait_until(lambda: order("once", (b"Nats-Msg-Id", b"once")))
+        wait_until(lambda: (home.stored("orders"), home.stored("a")) == (3, 1))
+        hour, _ = expect(home, ["1h", "once"])
+        check(3000 < dict(hour.properties).get(MESSAGE_EXPIRY, 0) < 3600, hour)
+
+
 def case_messages_for_several_streams_keep_their_order():
     with offline_sessions() as home, home.program() as program:
         for name in "abcde":

@@ -22,11 +22,19 @@ size_t memory_of_copy(const proto::Message& message) {
   return sizeof(StoredPublish) + message.headers().size() + message.body().size();
 }
 
-// A device does not learn what a stream answers, and an outbox stores only for the hub. So these messages reach the sessions even
-// if they are declined, unless they have an id for retries.
+// Only the message itself can show this, because it may have crossed a link.
+bool is_republished(const proto::Message& message) {
+  return message.reply.empty() && proto::header_value(message.headers(), "Nats-Stream") &&
+         proto::header_value(message.headers(), "Nats-Sequence");
+}
+
+// Sessions get a rejected message if nobody will retry it. Nobody can retry a republish. A device does not learn what a stream
+// answers, and an outbox stores only for the hub, so their messages are retried only if they have an id.
 bool is_withheld(const PendingCopies::Copy& copy) {
-  if (copy.result == nullptr || copy.result->kind != js::PublishResult::Kind::declined)
-    return false;
+  using enum js::PublishResult::Kind;
+  if (copy.result == nullptr) return false;
+  if (copy.result->kind != rejected) return copy.result->kind == duplicate;
+  if (is_republished(copy.held.message)) return false;
   return !(copy.by_device || copy.result->by_outbox) ||
          proto::header_value(copy.held.message.headers(), "Nats-Msg-Id").has_value();
 }
@@ -205,8 +213,11 @@ void SessionCopier::store(PendingCopies::Copy& ready) {
   }
   std::shared_ptr<StoredPublish> copy;
   if (ready.is_in_stream) {
-    copy = copy_of_missed(message.subject, message.headers(), message.body(),
-                          ready.result->accepted, 0, std::move(ready.share), ready.qos);
+    js::AcceptedMessage original = ready.result->accepted;
+    if (original.seq == 0 && is_republished(message))
+      original.expires_ns = expiry_of_republished(message.headers());
+    copy = copy_of_missed(message.subject, message.headers(), message.body(), original, 0,
+                          std::move(ready.share), ready.qos);
     has_copied_ = true;
   } else {
     copy = std::make_shared<StoredPublish>();

@@ -4,8 +4,10 @@
 #include <utility>
 
 #include "pipit_config.h"
+#include "protocol/headers.h"
 #include "protocol/jetstream/ack_subject.h"
 #include "protocol/jetstream/api_errors.h"
+#include "protocol/rfc3339.h"
 #include "protocol/short_hash.h"
 #include "protocol/subject.h"
 #include "server/broker/broker.h"
@@ -221,6 +223,14 @@ int64_t expiry_in_stream(const UserStream& stream, std::string_view headers, int
   return js::expires_at(ts_ns, ttl_ns.value_or(0));
 }
 
+int64_t expiry_of_republished(std::string_view headers) {
+  std::string fault;
+  const auto stored =
+      proto::parse_rfc3339(proto::header_value(headers, "Nats-Time-Stamp").value_or(""), fault);
+  const auto ttl_ns = js::parse_message_ttl(js::PublishHeaders(headers)[js::PublishHeader::ttl]);
+  return stored && stored->seconds > 0 && ttl_ns ? js::expires_at(stored->unix_ns(), *ttl_ns) : 0;
+}
+
 std::shared_ptr<js::PublishResults> publish_results_of(const Broker& broker,
                                                        const Account& account) {
   if (broker.jetstream == nullptr) return std::make_shared<js::PublishResults>();
@@ -303,6 +313,7 @@ std::string fault_of_queues(const Broker&, const Account&) { return {}; }
 bool has_stored_sessions(const Broker&, const Account&) { return false; }
 std::vector<UserStream> user_streams(const Broker&, const Account&) { return {}; }
 int64_t expiry_in_stream(const UserStream&, std::string_view, int64_t) { return 0; }
+int64_t expiry_of_republished(std::string_view) { return 0; }
 std::shared_ptr<js::PublishResults> publish_results_of(const Broker&, const Account&) {
   return std::make_shared<js::PublishResults>();
 }

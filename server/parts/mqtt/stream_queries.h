@@ -75,6 +75,8 @@ struct UserStream {
 };
 // As AcceptedMessage::expires_ns, for a message that the stream has stored at `ts_ns`.
 int64_t expiry_in_stream(const UserStream& stream, std::string_view headers, int64_t ts_ns);
+// As AcceptedMessage::expires_ns, counted from the time at which the republishing stream has stored the message.
+int64_t expiry_of_republished(std::string_view headers);
 // [any thread] Never null.
 std::shared_ptr<js::PublishResults> publish_results_of(const Broker& broker,
                                                        const Account& account);

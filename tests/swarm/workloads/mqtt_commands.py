@@ -11,7 +11,6 @@ from tests.swarm.streams import create_stream
 from tests.swarm.workload import Workload
 
 REPLAYED = KnownDefect("a start queues sourced and scheduled messages for sessions")
-REJECTED = KnownDefect("sessions miss a republished message that a stream rejects")
 RETRIED = Documented("GUARANTEES_APPENDIX.md#duplicated-mqtt-messages", "a failed write and its retry are both queued")
 AT_MOST_ONCE = Documented("GUARANTEES.md#limits-of-every-guarantee", "a republished message is a plain message")
 
@@ -71,9 +70,8 @@ class MqttCommands(Workload):
         self.door.await_labels([entry.label for entry in self.direct], "a session gets what a stream has accepted")
         indirect = {entry.label for entry in self.indirect}
         if self.detour.endswith("republish"):
-            is_rejected = self.detour == "rejected_republish" or self.node.had_disk_fault
             self.door.await_labels(indirect, "a session gets republished messages",
-                                   AT_MOST_ONCE if self.node.has_crashed else REJECTED if is_rejected else None)
+                                   AT_MOST_ONCE if self.node.has_crashed else None)
         else:
             replayed = indirect & self.door.copies().keys()
             self.expect(not replayed, "a restart sends no old commands", sorted(replayed),
