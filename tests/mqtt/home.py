@@ -1,8 +1,10 @@
 """A server with MQTT for one case, and its clients."""
 
+import re
 import signal
 import sys
-from collections.abc import Iterable
+from collections.abc import Iterable, Iterator
+from contextlib import contextmanager
 from typing import Any
 
 from tests.mqtt.device import Device, Message
@@ -46,6 +48,16 @@ class Home(ServerProcess):
         self.stop(number)
         self._reloads = 0
         self.launch()
+
+    @contextmanager
+    def without_mqtt(self) -> Iterator[None]:
+        """Streams store messages meanwhile as if a crash had come before their copies."""
+        config = self.config.read_text()
+        self.config.write_text(re.sub(r"\nmqtt \{([^{}]|\{[^{}]*\})*\}", "", config))
+        self.restart(signal.SIGTERM)
+        yield
+        self.config.write_text(config)
+        self.restart()
 
     def reload(self, old: str, new: str) -> None:
         self.config.write_text(self.config.read_text().replace(old, new))

@@ -5,7 +5,6 @@
 """
 
 import json
-import signal
 import sys
 from contextlib import contextmanager
 
@@ -54,14 +53,8 @@ def expect(home, wanted, names=tuple(FILTERS)):
 
 @contextmanager
 def uncopied(home):
-    """A server without MQTT stores the messages, as if a crash had come before their copies."""
-    config = home.config.read_text()
-    home.config.write_text(config[: config.index("mqtt {")])
-    home.restart(signal.SIGTERM)
-    with home.program() as program:
+    with home.without_mqtt(), home.program() as program:
         yield program
-    home.config.write_text(config)
-    home.restart()
 
 
 def case_the_stream_alone_decides_what_is_new():
