@@ -133,6 +133,8 @@ std::optional<ApiError> check_destinations(std::string_view headers, const Strea
     return not_permitted("this user may not set `external` or `consumer` in a mirror or source");
   if (config.metadata.contains(kDeadLettersKey))
     return not_permitted("this user may not set pipit.dead_letters_of");
+  if (config.metadata.contains(kMqttDeliverKey))
+    return not_permitted("this user may not set pipit.mqtt_deliver");
   if (config.republish) return check_destination(headers, config.republish->destination);
   return std::nullopt;
 }

@@ -10,6 +10,7 @@
 #include "jetstream/stream/expiry.h"
 #include "jetstream/stream/stream.h"
 #include "protocol/go_duration.h"
+#include "protocol/mqtt/queue_name.h"
 #include "protocol/quote.h"
 
 namespace pipit::js {
@@ -66,6 +67,7 @@ std::shared_ptr<MemoryOwner> Catalogue::new_owner(std::string_view stream) const
 
 void Catalogue::derive(StreamSetup& setup) {
   setup.ack_when = ack_when(setup.config);
+  setup.delivers_to_mqtt = delivers_to_mqtt(setup.config);
   setup.receives_letters = !letter_origins_of(setup.config).empty();
   const bool memory = setup.config.storage == StorageKind::memory;
   setup.store_limit = memory ? &settings_.max->memory : &settings_.max->file;
@@ -144,7 +146,8 @@ Result<void> Catalogue::recover(store::Clock& clock) {
     }
     followers_->set(setup);
     job_streams_.put(setup);
-    defined.push_back(setup);
+    // The other streams need to know whether MQTT has stored sessions (copy_notes.h).
+    defined.insert(setup->name() == mqtt::kSessionStream ? defined.begin() : defined.end(), setup);
   }
   for (const SetupRef& setup : defined) {
     const int64_t began_ns = clock.monotonic_ns();

@@ -17,7 +17,8 @@ using Metadata = decltype(ConsumerRules::metadata);
 
 constexpr std::string_view kOwnPrefix = "pipit.";
 constexpr std::string_view kConsumerKeys[] = {kNakDelaysKey, kParallelKeysKey};
-constexpr std::string_view kStreamKeys[] = {kDeadLettersKey, kOutboxKey, kMqttAckKey};
+constexpr std::string_view kStreamKeys[] = {kDeadLettersKey, kOutboxKey, kMqttAckKey,
+                                            kMqttDeliverKey};
 // A front-end server sets these keys in its copies of the hub's streams.
 constexpr std::string_view kCopyPrefixes[] = {"pipit.origin.", "pipit.copy."};
 constexpr std::string_view kMqttPrefix = "$MQTT_";
@@ -122,10 +123,22 @@ std::string read_mqtt_ack(const StreamConfig& config, bool& is_on) {
   return is_servers_own(config) ? "it does not apply to an MQTT or outbox stream" : "";
 }
 
+std::string read_mqtt_deliver(const StreamConfig& config, bool& is_on) {
+  std::string fault = read_switch(config.metadata, kMqttDeliverKey, is_on);
+  if (!is_on) return fault;
+  if (config.storage == StorageKind::memory)
+    return "it needs file storage, because a memory stream copies its origin again at each start";
+  if (config.retention == Retention::interest)
+    return "interest retention would delete messages before they are queued";
+  return {};
+}
+
 std::string find_bad_value(const StreamConfig& config) {
   bool is_on = false;
   if (const std::string fault = read_mqtt_ack(config, is_on); !fault.empty())
     return about(kMqttAckKey, fault);
+  if (const std::string fault = read_mqtt_deliver(config, is_on); !fault.empty())
+    return about(kMqttDeliverKey, fault);
   std::vector<std::string_view> items;
   return about(kDeadLettersKey, read_origins(config, items));
 }
@@ -175,6 +188,11 @@ std::vector<std::string> letter_origins_of(const StreamConfig& config) {
   std::vector<std::string_view> items;
   if (!read_origins(config, items).empty()) return {};
   return {items.begin(), items.end()};
+}
+
+bool delivers_to_mqtt(const StreamConfig& config) {
+  bool is_on = false;
+  return read_mqtt_deliver(config, is_on).empty() && is_on;
 }
 
 bool is_servers_own(const StreamConfig& config) {

@@ -1,4 +1,4 @@
-// The `metadata` keys for job queues (docs/JOBS.md). A request with an invalid value is rejected.
+// The `metadata` keys for job queues (docs/JOBS.md) and MQTT. A request with an invalid value is rejected.
 // In a stored or restored configuration, such a key is ignored. Pure functions; any thread.
 #pragma once
 #include <cstdint>
@@ -16,6 +16,7 @@ namespace pipit::js {
 inline constexpr std::string_view kNakDelaysKey = "pipit.nak_delays";
 inline constexpr std::string_view kParallelKeysKey = "pipit.parallel_keys";
 inline constexpr std::string_view kDeadLettersKey = "pipit.dead_letters_of";
+inline constexpr std::string_view kMqttDeliverKey = "pipit.mqtt_deliver";
 
 // Returns the delay in nanoseconds after a plain NAK, for each delivery. The last delay repeats.
 // Empty: there is no delay.
@@ -30,6 +31,8 @@ std::optional<KeyTokens> key_tokens_of(const ConsumerRules& config);
 // Returns the origins whose dead letters the stream receives, as "STREAM" or "STREAM.CONSUMER".
 // Empty: it is not a dead-letter stream.
 std::vector<std::string> letter_origins_of(const StreamConfig& config);
+// True if MQTT sessions get the messages that the stream mirrors, sources or schedules.
+bool delivers_to_mqtt(const StreamConfig& config);
 // True for the streams of MQTT and of outboxes, which neither send nor receive dead letters.
 bool is_servers_own(const StreamConfig& config);
 

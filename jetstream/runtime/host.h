@@ -41,7 +41,7 @@ struct HostMessage {
   // Set when a message is delivered that another server has passed on.
   bool by_link = false;
   bool is_pulled = false, literal_inbox = false;  // as in proto::Message
-  // Set when a message is delivered whose result another subscriber awaits: see publish_results.h.
+  // Set when a message is delivered that MQTT sessions may want: see publish_results.h.
   PublishReport* report = nullptr;
   // Set when a client's or link's message with a reply subject is delivered while the server stops. If it is a new request, the
   // receiver takes it and does nothing, so that its sender can safely repeat it.
@@ -153,6 +153,10 @@ class Host {
   // The guest's turn() comes by this time of the store's monotonic clock; 0: not before something
   // else happens. Replaces the time given before.
   virtual void wake_at(int64_t monotonic_ns) = 0;
+  // The account's connection to its MQTT sessions; null if it cannot have any.
+  virtual PublishResults* publish_results() { return nullptr; }
+  // How many notes with CopyReason::assumed each stream keeps.
+  virtual uint64_t max_assumed_notes() const { return 0; }
   // Decides the deadlines that wait for clients. It lives as long as the reactor.
   virtual const PeerTime& peer_time() const { return PeerTime::without_pauses(); }
 };

@@ -12,16 +12,9 @@
 #include <utility>
 #include <vector>
 
-namespace pipit::js {
+#include "jetstream/runtime/copy_ledger.h"
 
-// Where a stream has put a message.
-struct AcceptedMessage {
-  std::string stream;
-  int64_t created_ns = 0;  // of the stream
-  uint64_t seq = 0;
-  int64_t ts_ns = 0;
-  int64_t expires_ns = 0;  // Unix time, from its Nats-TTL; 0 or INT64_MAX: never
-};
+namespace pipit::js {
 
 struct PublishResult {
   enum class Kind : uint8_t {
@@ -41,7 +34,7 @@ struct PublishResult {
 };
 
 // Any thread.
-class PublishResults {
+class PublishResults : public std::enable_shared_from_this<PublishResults> {
  public:
   static constexpr uint32_t kNobody = UINT32_MAX;
 
@@ -61,9 +54,11 @@ class PublishResults {
     const std::lock_guard lock(mutex_);
     return std::exchange(results_, {});
   }
+  bool may_have_interest() const { return ledger.assumes_interest || subscriber != kNobody; }
 
   // The subscriber's slot on the first reactor; kNobody while it wants no messages.
   std::atomic<uint32_t> subscriber{kNobody};
+  CopyLedger ledger;
 
  private:
   std::mutex mutex_;
@@ -75,6 +70,15 @@ class PublishResults {
 // reports the message as rejected.
 class PublishReport : public std::enable_shared_from_this<PublishReport> {
  public:
+  // What the stream notes if it appends the message.
+  struct Owed {
+    CopyReason reason = CopyReason::none;
+    std::string subject;  // as it was published
+    bool by_link = false;
+    bool skips_groups = false;  // as in OwedMessage
+  };
+
+  // `results` is null if the subscriber does not receive the message.
   PublishReport(std::shared_ptr<PublishResults> results, PublishResult result)
       : results_(std::move(results)), result_(std::move(result)) {}
   PublishReport(const PublishReport&) = delete;
@@ -94,6 +98,8 @@ class PublishReport : public std::enable_shared_from_this<PublishReport> {
     send(PublishResult::Kind::duplicate);
     results_.reset();
   }
+
+  Owed owed;
 
  private:
   [[gnu::noinline]] void send(PublishResult::Kind kind) {

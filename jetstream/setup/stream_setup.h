@@ -44,6 +44,7 @@ struct StreamSetup {
   // The same one over all updates.
   std::shared_ptr<ConsumerList> consumers = std::make_shared<ConsumerList>();
   // Made of the configuration.
+  bool delivers_to_mqtt = false;  // see kMqttDeliverKey
   std::optional<proto::SubjectTransform> transform, republish;
   bool receives_letters = false;  // see letter_origins_of()
   // The same one over all updates.

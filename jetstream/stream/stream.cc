@@ -55,6 +55,7 @@ bool Stream::open(const RestoredConsumers* restored) {
   }
   direct_.follow(setup_);
   rollup_notes_.open(*setup_);
+  copy_notes_.open();
   if (restored != nullptr)
     consumers_.open(*restored);
   else
@@ -111,6 +112,7 @@ void Stream::stop_listening() {
 
 void Stream::close() {
   end_deferred();
+  copy_notes_.close();
   answers_.log_dropped();
   batches_.clear();
   fast_.clear();
@@ -270,9 +272,14 @@ Result<store::Receipt> Stream::put(Publish& publish, const Verdict& verdict, uin
   publish.has_note = RollupNotes::is_needed(*setup_, publish, true);
   if (publish.has_note) [[unlikely]]
     PIPIT_TRY(note_rollups(1));
+  if (CopyNotes::may_be_needed(*setup_, publish, publish.by_stream) && kept) [[unlikely]]
+    PIPIT_TRY(copy_notes_.write(publish, {}));
   auto appended =
       kept ? setup_->store->append(setup_->id, new_message(publish)) : skip(publish.ts_ns);
-  if (!appended) return appended;
+  if (!appended) [[unlikely]] {
+    copy_notes_.retract(publish);
+    return appended;
+  }
   store::Receipt& receipt = appended.value();
   ingest_.stored(publish, failures);
   ingest_.counted(publish, receipt.seq);
@@ -435,6 +442,7 @@ void Stream::store_failed(Instant at) {
   look_again(at);
   consumers_.look_again();
   rollup_notes_.look_again(*setup_);
+  copy_notes_.look_again(at);
   shard_.tend_at(*this, at);
 }
 
@@ -539,6 +547,7 @@ Instant Stream::tend(Instant now) {
   const auto is_due = [now](Instant at) { return at && at <= now; };
   if (is_due(consumers_.next_at())) shard_.deliver_soon(*this);
   if (!rolls_up()) rollup_notes_.tend(setup_, now);
+  copy_notes_.tend(now);
   if (is_due(instant_of(expiry_.next_ns()))) expire(date_ns, store::Patience::now);
   if (backfill_ != nullptr && backfill_->run(setup_, date_ns, schedules_, marker_appender())) {
     expect_removals();
@@ -558,7 +567,7 @@ Instant Stream::tend(Instant now) {
   Instant next;
   for (const Instant at :
        {instant_of(expiry_.next_ns()), answers_.log_dropped_at(), Instant(batches_.next_ns()),
-        Instant(fast_.next_ns()), excess_markers_.next_at(), forget_ids_at_})
+        Instant(fast_.next_ns()), excess_markers_.next_at(), forget_ids_at_, copy_notes_.next_at()})
     next = earlier(next, at);
   if (!rolls_up()) next = earlier(next, rollup_notes_.next_at());
   if (consumers_.next_at() > now) next = earlier(next, consumers_.next_at());

@@ -25,6 +25,7 @@
 #include "jetstream/stream/atomic_batches.h"
 #include "jetstream/stream/consumers.h"
 #include "jetstream/stream/copies.h"
+#include "jetstream/stream/copy_notes.h"
 #include "jetstream/stream/deletions.h"
 #include "jetstream/stream/direct_get.h"
 #include "jetstream/stream/expiry.h"
@@ -234,6 +235,7 @@ class Stream final : public Receiver, private Schedules::Sink {
   std::unique_ptr<OutboxAge> outbox_age_;  // null: it is not the stream of an outbox
   ExcessMarkers excess_markers_;
   RollupNotes rollup_notes_{shard_};
+  CopyNotes copy_notes_{shard_, *this};
   Schedules schedules_;
   std::unique_ptr<Backfill> backfill_;  // null: it has nothing to do
   AtomicBatches batches_;

@@ -81,15 +81,21 @@ void Stream::commit(const Publish& last, std::string_view id,
     if (const auto fault = so_far.after(publish)) return answers_.refuse(last.reply, *fault);
     kept = kept || is_kept(verdict, publish.subject);
     publish.has_note = RollupNotes::is_needed(*setup_, publish, messages.size() == 1);
-    news.push_back(new_message(publish));
   }
   const std::vector<uint64_t> before = kept ? lasts_of(batch, last_seq) : std::vector<uint64_t>();
   std::optional<JsErr> full;
-  const Result<void> noted =
+  Result<void> noted =
       std::ranges::any_of(batch, &Publish::has_note) ? note_rollups(batch.size()) : Result<void>();
+  for (Publish& publish : batch) {
+    if (noted && kept && CopyNotes::may_be_needed(*setup_, publish, false))
+      noted = copy_notes_.write(publish, {.preceding = news.size()});
+    news.push_back(new_message(publish));
+  }
   const auto appended = !noted ? Result<store::Receipt>(noted.error())
                         : kept ? append_all(news, full)
                                : skip(last.ts_ns, batch.size());
+  if (!appended)
+    for (const Publish& publish : batch) copy_notes_.retract(publish);
   if (full) return answers_.refuse(last.reply, api_error(*full));
   if (!appended) {
     if (appended.error().code == Errc::slow_consumer)

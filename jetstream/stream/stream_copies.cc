@@ -79,10 +79,16 @@ CopyOutcome Stream::mirror(const Copies& copies) {
     if (outcome.refused) break;
     const StoredPlace place{message.seq, publish.last_on_subject, publish.ts_ns};
     const bool kept = is_kept(verdict, publish.subject);
+    if (kept && CopyNotes::may_be_needed(*setup_, publish, true))
+      if (const auto noted = copy_notes_.write(publish, {.seq = message.seq}); !noted) {
+        outcome.refused = noted.error();
+        break;
+      }
     const auto appended =
         kept ? store.append_at(setup_->id, outcome.last_seq, message.seq, new_message(publish))
              : store.skip(setup_->id, message.seq, message.ts_ns);
     if (!appended) {
+      copy_notes_.retract(publish);
       failed(appended.error());
       break;
     }
@@ -111,6 +117,8 @@ CopyOutcome Stream::source(const Copies& copies) {
   size_t through = 0;  // of the batch: in the group, or there already
   BatchSoFar so_far;
   std::optional<bool> full;
+  // A full stream would otherwise write the notes of a whole group at each retry.
+  const bool was_refused = copy_notes_.has_retracted();
   for (const store::StoredMessage& message : copies.messages) {
     Publish& publish = publishes.emplace_back(publish_of(message, now));
     publish.batch = &so_far;
@@ -132,7 +140,7 @@ CopyOutcome Stream::source(const Copies& copies) {
     const bool kept = is_kept(verdict, publish.subject);
     if (publish.rollup != Publish::Rollup::none && !full)
       full = may_be_full(*setup_, copies.messages);
-    const bool alone = publish.rollup != Publish::Rollup::none && *full;
+    const bool alone = was_refused || (publish.rollup != Publish::Rollup::none && *full);
     if (outcome.refused || (alone && !group.empty())) {
       publishes.pop_back();
       break;
@@ -159,10 +167,13 @@ uint64_t Stream::last_before(const std::vector<Grouped>& group) {
 void Stream::append_group(std::vector<Grouped>& group, uint64_t failures, CopyOutcome& outcome) {
   std::vector<store::NewMessage> messages;
   bool needs_note = false;
+  Result<void> noted;
   for (const Grouped& each : group) {
     each.publish->has_note = RollupNotes::is_needed(*setup_, *each.publish, group.size() == 1);
     needs_note = needs_note || each.publish->has_note;
     if (each.kept) {
+      if (noted && CopyNotes::may_be_needed(*setup_, *each.publish, true))
+        noted = copy_notes_.write(*each.publish, {.preceding = messages.size()});
       messages.push_back(new_message(*each.publish));
       continue;
     }
@@ -171,15 +182,20 @@ void Stream::append_group(std::vector<Grouped>& group, uint64_t failures, CopyOu
     gap.more_comes = gap.absent = true;
   }
   const auto append = [&]() -> Result<store::Receipt> {
+    if (!noted) return noted.error();
     if (needs_note) PIPIT_TRY(note_rollups(group.size()));
     std::optional<JsErr> full;
     return std::ranges::any_of(group, &Grouped::kept)
                ? append_all(messages, full)
                : skip(group.front().publish->ts_ns, group.size());
   };
+  const auto retract_from = [&](size_t index) {
+    for (; index < group.size(); ++index) copy_notes_.retract(*group[index].publish);
+  };
   auto appended = append();
   // A limit refuses one of them, somewhere; what is in front of it is welcome.
   while (!appended && appended.error().code == Errc::exhausted && group.size() > 1) {
+    retract_from(group.size() / 2);
     group.resize(group.size() / 2);
     messages.resize(group.size());
     outcome.taken = group.back().through;
@@ -187,6 +203,7 @@ void Stream::append_group(std::vector<Grouped>& group, uint64_t failures, CopyOu
     appended = append();
   }
   if (!appended) {
+    retract_from(0);
     outcome.taken = group.front().through - 1;
     outcome.refused = appended.error();
     return;

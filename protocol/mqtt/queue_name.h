@@ -1,10 +1,13 @@
-// The names of the consumers that are the queues of MQTT sessions. Pure, and inline because monitoring uses it without MQTT.
+// The names of MQTT's streams, and of the consumers that are the sessions' queues. Pure, and inline because monitoring uses it without MQTT.
 #pragma once
 #include <cstddef>
 #include <string_view>
 
 namespace pipit::mqtt {
 
+inline constexpr std::string_view kSessionStream = "$MQTT_sess";
+// The only record in that stream that belongs to no session: see server/parts/mqtt/sessions/old_progress.h.
+inline constexpr std::string_view kOldProgressSubject = "$MQTT.sess.copied_until";
 inline constexpr std::string_view kQueueStream = "$MQTT_msgs";
 // If the reply subject of a publish to that stream ends with this suffix, and no consumer wants the message, the stream writes
 // nothing. It acknowledges the message immediately, with sequence 0.

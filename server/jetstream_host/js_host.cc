@@ -148,16 +148,50 @@ bool fills_buffer_of(const Broker& broker, const router::SubRef& ref, const Orig
   return has_priority == ((full.cid & kOfPriorityInbox) != 0);
 }
 
-// `slot`: of an endpoint on the first reactor. It bypasses the match cache, which must not be used inside a delivery.
-bool is_subscribed(const Account& account, uint32_t slot, std::string_view subject) {
-  const router::MatchRef match = account.interest.match(subject);
-  const auto has_it = [slot](const auto& refs) {
-    return std::ranges::any_of(refs, [slot](const router::SubRef& ref) {
-      return belongs_to(ref, {0, slot, 0});
-    });
+struct SessionInterest {
+  bool plain = false, group = false;
+  bool connected_group = false;  // links do not announce a group whose members are all offline
+};
+
+// `slot`: of the sessions' subscriber on the first reactor. It bypasses the match cache, which must not be used inside a delivery.
+SessionInterest find_session_interest(const Account& account, uint32_t slot,
+                                      const js::HostMessage& message) {
+  if (slot == js::PublishResults::kNobody) return {};
+  const router::MatchRef match = account.interest.match(message.subject);
+  if (!match) return {};
+  const auto is_of_sessions = [slot](const router::SubRef& ref) {
+    return belongs_to(ref, {0, slot, 0});
   };
-  return match && (has_it(match->plain) ||
-                   std::ranges::any_of(match->groups, has_it, &router::QueueGroup::members));
+  SessionInterest found{std::ranges::any_of(match->plain, is_of_sessions)};
+  for (const router::QueueGroup& group : match->groups) {
+    if (std::ranges::none_of(group.members, is_of_sessions)) continue;
+    found.group = true;
+    found.connected_group |= !std::ranges::all_of(group.members, is_of_sessions);
+  }
+  return found;
+}
+
+// Null if no session wants the message. Sessions never queue a consumer's delivery, which has the subject of the stored message.
+[[gnu::noinline]] std::shared_ptr<js::PublishReport> make_report(
+    const Account& account, const std::shared_ptr<js::PublishResults>& results,
+    const js::Receiver& receiver, const net::SlabRef& slab, js::HostMessage& passed) {
+  if (passed.reply.starts_with(js::kAckPrefix)) return nullptr;
+  const bool is_assumed = results->ledger.assumes_interest;
+  const SessionInterest interest = find_session_interest(account, results->subscriber, passed);
+  const bool is_routed = interest.plain || interest.group;
+  if (!is_routed && !is_assumed) return nullptr;
+  auto report = std::make_shared<js::PublishReport>(
+      is_routed ? results : nullptr,
+      js::PublishResult{
+          .message = passed.subject.data(),
+          .buffer = is_routed ? std::make_shared<net::SlabRef>(slab.share()) : nullptr,
+          .by_outbox = receiver.is_outbox()});
+  if (passed.to.empty())
+    report->owed = {is_assumed ? js::CopyReason::assumed : js::CopyReason::routed,
+                    std::string(passed.subject), passed.by_link,
+                    passed.by_link && !interest.connected_group};
+  passed.report = report.get();
+  return report;
 }
 
 }  // namespace
@@ -206,18 +240,14 @@ inline std::shared_ptr<js::PublishReport> JsHost::begin_report(const router::Sub
                                                                const js::Receiver& receiver,
                                                                const net::SlabRef& slab,
                                                                js::HostMessage& passed) {
-  const uint32_t slot =
-      results_ == nullptr ? js::PublishResults::kNobody : results_->subscriber.load();
-  if (slot == js::PublishResults::kNobody || ref.import != 0 ||
-      (passed.from & kStoresOwnMessages) != 0 || passed.subject.starts_with('$') ||
-      !is_subscribed(account(), slot, passed.subject))
+  if (results_ == nullptr || !results_->may_have_interest() || ref.import != 0 ||
+      (passed.from & kStoresOwnMessages) != 0 || passed.subject.starts_with('$')) [[likely]]
     return nullptr;
-  auto report = std::make_shared<js::PublishReport>(
-      results_, js::PublishResult{.message = passed.subject.data(),
-                                  .buffer = std::make_shared<net::SlabRef>(slab.share()),
-                                  .by_outbox = receiver.is_outbox()});
-  passed.report = report.get();
-  return report;
+  return make_report(account(), results_, receiver, slab, passed);
+}
+
+uint64_t JsHost::max_assumed_notes() const {
+  return static_cast<uint64_t>(reactor_.settings().options.mqtt.max_queued_messages);
 }
 
 Delivered JsHost::deliver(const router::SubRef& ref, const proto::Message& message,

@@ -46,6 +46,8 @@ class JsHost final : public InternalEndpoint, public js::Host, private Delivery:
   void refuse_requests() { refuses_requests_ = true; }
 
   // js::Host
+  js::PublishResults* publish_results() override { return results_.get(); }
+  uint64_t max_assumed_notes() const override;
   void publish(const js::HostMessage& message) override;
   bool has_unsent() const override { return !waiting_.empty(); }
   void hold_back() override { hold_back_ = true; }
@@ -110,7 +112,7 @@ class JsHost final : public InternalEndpoint, public js::Host, private Delivery:
   // Null: the message is not for this subscription.
   js::Receiver* receiver_of(const router::SubRef& ref, const proto::Message& message,
                             js::HostMessage& passed);
-  // Null: nobody awaits the result of this message.
+  // Null: no MQTT session is owed this message.
   std::shared_ptr<js::PublishReport> begin_report(const router::SubRef& ref,
                                                   const js::Receiver& receiver,
                                                   const net::SlabRef& slab,

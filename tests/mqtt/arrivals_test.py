@@ -132,7 +132,7 @@ SCHEDULE = publish("later.door", Schedule="@at 2020-01-01T00:00:00Z", Schedule_T
 ELSEWHERE = {"subjects": ["later.>"]}
 MIRROR = {"subjects": [], "mirror": ORIGIN}
 SCHEDULES = {"allow_msg_schedules": True}
-JOBS = {"subjects": ["cmd.door"], "retention": "workqueue"}
+JOBS = {"subjects": ["cmd.door"]}
 LETTERS = {"pipit.dead_letters_of": "ORDERS"}
 ROWS = {
     "publish, no stream": Row(publish(), CONNECTED, ELSEWHERE, stores=0),

@@ -214,7 +214,7 @@ def case_a_stop_while_the_start_reads_a_stream_loses_no_copy():
             check(b'"seq"' in program.request("jobs.x", b"last").data)
         home.config.write_text(config)
         home.restart()
-        wait_until(lambda: home.api("CONSUMER.NAMES.JOBS")["consumers"] or home.stored("$MQTT_msgs"))
+        home.port()  # which opens before the sessions are loaded
         home.restart(signal.SIGINT)
         equal(payloads(home.keeper("a").take(1)), [b"last"])
 

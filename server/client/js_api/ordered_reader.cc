@@ -12,12 +12,10 @@ namespace {
 
 constexpr const char* kOrderedReader = "OrderedReader";
 
-void read_rest(const std::shared_ptr<OrderedReader>& reader, const JsApiClient::Done& done,
-               const ReadPause& pause) {
-  constexpr int64_t kFew = 8, kAll = 1'000'000'000;
-  reader->read(pause ? kFew : kAll, std::nullopt, [=](const Result<void>& result) {
-    const auto go_on = [=] { read_rest(reader, done, pause); };
-    if (result.ok() && !reader->is_at_end()) return pause ? pause(go_on) : go_on();
+void read_rest(const std::shared_ptr<OrderedReader>& reader, const JsApiClient::Done& done) {
+  constexpr int64_t kAll = 1'000'000'000;
+  reader->read(kAll, std::nullopt, [=](const Result<void>& result) {
+    if (result.ok() && !reader->is_at_end()) return read_rest(reader, done);
     reader->close();
     done(result);
   });
@@ -52,12 +50,10 @@ void OrderedReader::open(int64_t most, JsApiClient::Done done) {
   config.name = consumer_ = "read_" + make_unique_id().substr(0, 22);
   config.durable = false;
   config.ack = AckPolicy::none;
-  config.deliver = next_seq_ != 0             ? DeliverFrom::sequence
-                   : what_.last_of_subject    ? DeliverFrom::last_per_subject
-                   : what_.since_unix_ns != 0 ? DeliverFrom::time
-                                              : DeliverFrom::all;
+  config.deliver = next_seq_ != 0          ? DeliverFrom::sequence
+                   : what_.last_of_subject ? DeliverFrom::last_per_subject
+                                           : DeliverFrom::all;
   config.start_seq = next_seq_;
-  config.start_time = StoredTime(std::chrono::nanoseconds(what_.since_unix_ns));
   if (!what_.filter.empty()) config.filter_subjects = {what_.filter};
   config.headers_only = what_.headers_only;
   // Two round trips may lie between two pulls, and the link's backlog may grow.
@@ -132,9 +128,9 @@ void OrderedReader::fail(const Error& error, const JsApiClient::Done& done) {
   done(error);
 }
 
-void read_stream(JsApiClient& api, StreamRead what, TakeMessage take, const JsApiClient::Done& done,
-                 const ReadPause& pause) {
-  read_rest(std::make_shared<OrderedReader>(api, std::move(what), std::move(take)), done, pause);
+void read_stream(JsApiClient& api, StreamRead what, TakeMessage take,
+                 const JsApiClient::Done& done) {
+  read_rest(std::make_shared<OrderedReader>(api, std::move(what), std::move(take)), done);
 }
 
 }  // namespace pipit

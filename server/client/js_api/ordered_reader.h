@@ -25,7 +25,6 @@ struct StreamRead {
   std::string filter = {};  // a subject or pattern; empty: all messages
   // Where the first consumer begins; by default at the first message.
   bool last_of_subject = false;
-  int64_t since_unix_ns = 0;
   uint64_t first_seq = 0;
   bool headers_only = false;
   int64_t wait_ns = 0;  // for new messages, in each read(); less than the timeout of `api`
@@ -69,10 +68,8 @@ class OrderedReader : public std::enable_shared_from_this<OrderedReader> {
   bool follows_jump_ = false;  // it replaces a consumer that had skipped ahead
 };
 
-using ReadPause = std::function<void(std::function<void()> go_on)>;
-// Reads a stream of this server to its end. After every few messages, reading waits until `pause` calls `go_on`.
-// Errc::closed: the server stops.
-void read_stream(JsApiClient& api, StreamRead what, TakeMessage take, const JsApiClient::Done& done,
-                 const ReadPause& pause = nullptr);
+// Reads a stream of this server to its end. Errc::closed: the server stops.
+void read_stream(JsApiClient& api, StreamRead what, TakeMessage take,
+                 const JsApiClient::Done& done);
 
 }  // namespace pipit

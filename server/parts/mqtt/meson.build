@@ -4,11 +4,11 @@ mqtt_fast += files('across_links.cc', 'device.cc', 'granted_filters.cc', 'messag
   'queues/queue_patterns.cc', 'queues/queues.cc', 'queues/session_queue.cc', 'records.cc', 'retained/retained.cc',
   'send_window.cc', 'senders.cc', 'session_copier.cc')
 mqtt_cold += files('mqtt_connection_login.cc', 'mqtt_connection_retained.cc', 'part.cc',
-  'retained/retained_listener.cc', 'service.cc', 'session_reports.cc', 'sessions/catch_up.cc', 'sessions/filters.cc',
+  'retained/retained_listener.cc', 'service.cc', 'session_reports.cc', 'noted_copies.cc', 'stream_copy.cc', 'sessions/filters.cc',
   'sessions/load.cc', 'sessions/nats_records.cc', 'sessions/nats_streams.cc', 'sessions/open_session.cc',
   'sessions/open_session_releases.cc', 'sessions/session.cc', 'sessions/session_maintenance.cc',
   'sessions/session_record.cc', 'sessions/sessions.cc', 'sessions/wills.cc', 'shared_subscriptions.cc',
-  'sessions/account_storage.cc', 'sessions/copy_progress.cc', 'sessions/permission_updates.cc',
+  'sessions/account_storage.cc', 'sessions/old_progress.cc', 'sessions/permission_updates.cc',
   'sessions/session_permissions.cc', 'sessions/storage_move.cc', 'stream_queries.cc', 'suspended_filters.cc',
   'pending_copies.cc')
 if has_part['jetstream']

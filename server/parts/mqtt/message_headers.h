@@ -14,7 +14,7 @@
 //   Nmqtt-Kept-Nats-X: y      the header Nats-X, which would tell the stream what to do
 //   Nmqtt-From: LDWVWtTn      its sender (senders.h); a delayed will has this header everywhere
 //   Nmqtt-Group: workers      a copy for the member of this queue group
-//   Nmqtt-Missed: 1           a copy of a message of a stream; a larger number says when that got it, Unix time in ns
+//   Nmqtt-Missed: 1           a copy of a message of a stream; a larger number says when that noted it, Unix time in ns
 #pragma once
 #include <cstddef>
 #include <cstdint>

@@ -53,7 +53,8 @@ class MqttPart final : public ServerPart {
     if (service_ == nullptr) return done();
     const auto save = [](const Realm& realm, const Done& then) {
       if (realm->storage().is_in_memory()) return realm->storage().move_before_stop(then);
-      realm->upkeep().save_last_progress(then);
+      mqtt::NotedCopies* const copies = realm->upkeep().noted_copies();
+      copies != nullptr && realm->is_loaded() ? copies->stop(then) : then();
     };
     const Done save_all = [this, save, done] { await_each(save, done); };
     const Done save_when_open = [this, save_all] {

@@ -190,10 +190,6 @@ std::vector<Release> Records::read_releases(std::string_view text) {
   return releases;
 }
 
-void Records::save_progress(JsApiClient& api, const CopyProgress& progress) {
-  api.publish(std::string(kSessionSubjects) + std::string(kProgressToken), {}, progress.record());
-}
-
 // ---- Messages that wait for their PUBREL.
 
 std::string Records::received_subject(std::string_view client_id, uint16_t packet_id) {
@@ -220,7 +216,7 @@ void Records::drop_received(JsApiClient& api, uint64_t seq, Done done) {
   api.call(js::api::delete_message("$MQTT_qos2in", seq), std::move(done));
 }
 
-// The id contains no space, so it cannot collide with an id from copy_of_missed().
+// The id contains no space, so it cannot collide with an id from id_of_stream_copy().
 std::string Records::id_of_copy(uint64_t received_seq, std::string_view group) {
   return ("q2-" + std::to_string(received_seq)).append(group.empty() ? "" : "-").append(group);
 }

@@ -1,6 +1,6 @@
 // Records: writes an account's MQTT state to JetStream, using nats-server's streams and subjects:
 //
-//   $MQTT_sess   a record for each session, and its changes; the packet ids for which it waits for PUBREL; and the CopyProgress
+//   $MQTT_sess   a record for each session, and its changes; the packet ids for which it waits for PUBREL
 //   $MQTT_rmsgs  retained messages
 //   $MQTT_qos2in messages with QoS 2 that wait for their PUBREL
 //   $MQTT_msgs   messages with QoS 1 and 2, as long as a session wants them (queues.h)
@@ -30,7 +30,6 @@
 #include "server/parts/mqtt/queues/queues.h"
 #include "server/parts/mqtt/retained/retained.h"
 #include "server/parts/mqtt/retained/retained_writes.h"
-#include "server/parts/mqtt/sessions/copy_progress.h"
 #include "server/parts/mqtt/sessions/session.h"
 #include "server/parts/mqtt/stream_queries.h"
 
@@ -84,9 +83,8 @@ class Records {
   // How long a failed write is retried, and how long its publisher stays connected without an answer.
   static constexpr int kRetryS = 60;
   static constexpr std::string_view kRetained = kMqttRetained, kReceived = "$MQTT.qos2.in.";
-  // Subject tokens of the other records in $MQTT_sess. The subjects of session records end with a
-  // hash.
-  static constexpr std::string_view kReleasedToken = ".released", kProgressToken = "copied_until";
+  // Follows the subject of a session record in that of its releases.
+  static constexpr std::string_view kReleasedToken = ".released";
   // A header in $MQTT_qos2in that lists the copies already queued, separated by spaces: queue group
   // names, kCommonCopy for all non-shared subscriptions, and kStreamCopy for an outbox or a user's stream. kAllCopies
   // means that the message is completely published.
@@ -149,7 +147,6 @@ class Records {
   // Runs `task`, now or later, when a queue may forget the messages with QoS 2 that it has sent by now: see Handovers.
   void after_handovers(JsApiClient& api, const std::function<void()>& task);
 
-  static void save_progress(JsApiClient& api, const CopyProgress& progress);
   // [any thread] Whether a write has found no room since the last call.
   bool was_full() { return was_full_.exchange(false); }
   // [any thread] Whether a message waits for another attempt to store it, other than in a user's stream.

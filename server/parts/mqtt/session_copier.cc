@@ -13,7 +13,9 @@
 #include "server/parts/mqtt/across_links.h"
 #include "server/parts/mqtt/message_headers.h"
 #include "server/parts/mqtt/service.h"
-#include "server/parts/mqtt/sessions/catch_up.h"
+#include "server/parts/mqtt/sessions/filters.h"
+#include "server/parts/mqtt/stream_copy.h"
+#include "transport/loop.h"
 
 namespace pipit::mqtt {
 namespace {
@@ -39,6 +41,28 @@ bool is_withheld(const PendingCopies::Copy& copy) {
          proto::header_value(copy.held.message.headers(), "Nats-Msg-Id").has_value();
 }
 
+// Upper bounds for the times at which a session has subscribed.
+struct SubscriptionTimes {
+  // A connected client changes few of its many filters at a time, and has no SUBACK yet. So the current time will do.
+  SubscriptionTimes(const Session& session, bool is_now)
+      : latest_ns(is_now ? net::Loop::unix_ns() : 0) {
+    if (is_now) return;
+    for (const SessionSubscription& sub : session.subscriptions) {
+      latest_ns = std::max(latest_ns, sub.since_ns);
+      if (!sub.filter.starts_with('$')) continue;
+      for (const QueueFilter& wish : queue_filters_of(sub.filter))
+        by_group[wish.group] = sub.since_ns;
+    }
+  }
+  int64_t of(const QueueFilter& shared) const {
+    const auto found = by_group.find(shared.group);
+    return found == by_group.end() ? latest_ns : found->second;
+  }
+
+  int64_t latest_ns;
+  std::map<std::string, int64_t> by_group;
+};
+
 }  // namespace
 
 SessionCopier& SessionCopier::open(Reactor& reactor, MqttAccount& realm, SharedSubscriptions& seats,
@@ -56,6 +80,12 @@ SessionCopier& SessionCopier::open(Reactor& reactor, MqttAccount& realm, SharedS
   realm.publish_results().listen([&reactor, self = opened.origin()] {
     reactor.mailbox().post([&reactor, self] {
       if (Endpoint* const found = reactor.find(self)) found->flush();
+    });
+  });
+  realm.publish_results().ledger.listen([&reactor, self = opened.origin()] {
+    reactor.mailbox().post([&reactor, self] {
+      if (Endpoint* const found = reactor.find(self); found != nullptr && !found->closing())
+        static_cast<SessionCopier*>(found)->noted_.advance();
     });
   });
   return opened;
@@ -80,13 +110,16 @@ SessionCopier::SessionCopier(Reactor& reactor, uint32_t slot, uint64_t cid, Mqtt
 void SessionCopier::change(const Session& session, const QueueFilters& before,
                            const QueueFilters& now, const Origin* device) {
   const std::string hash = proto::short_hash(session.client_id);
+  const SubscriptionTimes times(session, device != nullptr || now.empty());
   const std::lock_guard lock(mutex_);
+  std::atomic<int64_t>& last_subscribed_ns = realm_.publish_results().ledger.last_subscribed_ns;
+  last_subscribed_ns = std::max(last_subscribed_ns.load(), times.latest_ns);
   realm_.publish_results().subscriber = slot_;
   for (const QueueFilter& wish : now)
     if (wish.group.empty())
       add(wish.pattern);
     else
-      seats_.add(wish, hash, device, session.access.group_permissions());
+      seats_.add(wish, hash, device, session.access.group_permissions(), times.of(wish));
   for (const QueueFilter& wish : before)
     if (wish.group.empty() || !now.contains(wish)) remove(wish, hash);
   if (wanted_by_.empty() && seats_.empty())
@@ -186,7 +219,6 @@ void SessionCopier::take_retained(const proto::Message& message) {
 void SessionCopier::flush() {
   if (closing_ || reactor_.delivery().busy()) return;
   for (PendingCopies::Copy& each : std::exchange(collected_, {})) {
-    has_copied_ |= each.is_in_stream;
     copying_bytes_.add(memory_of_copy(each.held.message));
     pending_.add(std::move(each));
   }
@@ -216,9 +248,9 @@ void SessionCopier::store(PendingCopies::Copy& ready) {
     js::AcceptedMessage original = ready.result->accepted;
     if (original.seq == 0 && is_republished(message))
       original.expires_ns = expiry_of_republished(message.headers());
-    copy = copy_of_missed(message.subject, message.headers(), message.body(), original, 0,
-                          std::move(ready.share), ready.qos);
-    has_copied_ = true;
+    copy = make_stream_copy(message.subject, message.headers(), message.body(), original, 0,
+                            std::move(ready.share), ready.qos);
+    copy->insists = true;
   } else {
     copy = std::make_shared<StoredPublish>();
     copy->subject = message.subject;
@@ -244,6 +276,20 @@ void SessionCopier::after_copies(const std::function<void()>& then) {
   if (!copies_.wait(then)) then();
 }
 
+std::vector<Share> SessionCopier::targets(std::string_view subject, int64_t noted_ns) {
+  std::vector<Share> shares;
+  const router::MatchRef match = account().interest.match(subject);
+  if (!match) return shares;
+  const router::SubRef self{slot_, 0, heard_since_, reactor_.index()};
+  if (std::ranges::find(match->plain, self) != match->plain.end()) shares.emplace_back();
+  for (const router::QueueGroup& group : match->groups) {
+    const auto drawn = static_cast<size_t>(reactor_.random().below(group.choice));
+    if (Share share = seats_.taker(group, subject, noted_ns, drawn); !share.hash.empty())
+      shares.push_back(std::move(share));
+  }
+  return shares;
+}
+
 std::string SessionCopier::failure_name() const {
   return "Messages for MQTT sessions of account " + account().name + " are lost";
 }
@@ -262,6 +308,10 @@ void SessionCopier::end_copy(uint64_t number, size_t bytes, const Result<void>& 
   copies_.end(number);
   storing_bytes_ -= bytes;
   copying_bytes_.remove(bytes);
+  report(result);
+}
+
+void SessionCopier::report(const Result<void>& result) {
   if (loses_copies_ || !result.ok())
     broker_.incidents.set_failure(failure_name(), result.error().text);
   if (std::exchange(loses_copies_, !result.ok()) || result.ok()) return;
@@ -272,8 +322,14 @@ void SessionCopier::end_copy(uint64_t number, size_t bytes, const Result<void>& 
 void SessionCopier::on_close() {
   collected_.clear();
   closed_();
-  realm_.publish_results().subscriber = js::PublishResults::kNobody;
-  realm_.publish_results().listen(nullptr);
+  noted_.close();
+  js::PublishResults& results = realm_.publish_results();
+  // Other reactors may still store messages, which the next load has to queue.
+  if (realm_.queues().is_kept() && results.may_have_interest())
+    results.ledger.assumes_interest = true;
+  results.subscriber = js::PublishResults::kNobody;
+  results.listen(nullptr);
+  results.ledger.listen(nullptr);
   finish();
 }
 

@@ -3,7 +3,7 @@
 //
 // - What a NATS client publishes to a stream. It is as safe as an MQTT message with QoS 1, so it takes the same way to each
 //   session with such a subscription, whether its client is connected or not. The stream alone decides whether the message is new,
-//   and when it expires (pending_copies.h).
+//   and when it expires (pending_copies.h). NotedCopies completes the copies that a restart interrupts.
 // - Messages with QoS 1 and 2 of other servers (across_links.h).
 // - Messages with QoS 1 and 2 that Delivery brings to a seat (shared_subscriptions.h): delayed wills, messages of streams and of other accounts, and those
 //   that the chosen member of a queue group could not take.
@@ -23,6 +23,7 @@
 
 #include "server/broker/internal_endpoint.h"
 #include "server/buffers/memory/ledger.h"
+#include "server/parts/mqtt/noted_copies.h"
 #include "server/parts/mqtt/open_writes.h"
 #include "server/parts/mqtt/pending_copies.h"
 #include "server/parts/mqtt/sessions/session.h"
@@ -51,8 +52,11 @@ class SessionCopier final : public InternalEndpoint {
   // [the reactor, not inside a delivery] Calls `then`, perhaps inside a delivery, when the copies of all messages that it
   // has received so far are stored or have failed.
   void after_copies(const std::function<void()>& then);
-  // [the reactor] Whether it has copied a message of a stream since the last call.
-  bool has_copied() { return std::exchange(has_copied_, false); }
+  NotedCopies& noted() { return noted_; }
+  // [the reactor] One entry for each copy of a message that was noted at this Unix time, as in PendingCopies::Copy::share.
+  std::vector<Share> targets(std::string_view subject, int64_t noted_ns);
+  // [the reactor] Updates the log and the server's health with the final result of a copy.
+  void report(const Result<void>& result);
 
   // Endpoint
   bool has_bare_entries() const override { return true; }
@@ -88,7 +92,7 @@ class SessionCopier final : public InternalEndpoint {
   uint64_t storing_bytes_ = 0;
   MemoryCharge copying_bytes_;  // these bytes, and those of `pending_`
   bool loses_copies_ = false;   // the latest copy could not be stored
-  bool has_copied_ = false;
+  NotedCopies noted_{*this, reactor_, realm_};
 };
 
 }  // namespace pipit::mqtt

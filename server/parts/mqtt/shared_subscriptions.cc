@@ -64,13 +64,13 @@ void SharedSubscriptions::begin(Account& account, const router::SubRef& owner) {
 
 void SharedSubscriptions::add(const QueueFilter& wish, const std::string& hash,
                               const Origin* device,
-                              std::shared_ptr<const PermissionSet> permissions) {
+                              std::shared_ptr<const PermissionSet> permissions, int64_t since_ns) {
   const Seat seat{wish.group, wish.pattern, hash};
   const std::lock_guard lock(mutex_);
   if (members_.contains(seat)) return;
   router::SubRef ref = owner_;
   ref.sub = ++last_number_;
-  members_[seat] = {ref.sub, std::move(permissions)};
+  members_[seat] = {ref.sub, std::move(permissions), since_ns};
   seats_[ref.sub] = seat;
   place(seat, device);
   is_empty_.store(false, std::memory_order_release);
@@ -131,12 +131,24 @@ Share SharedSubscriptions::taker(uint32_t number, std::string_view subject) {
   return {std::get<0>(seats_.at(number)), std::move(hash)};
 }
 
-std::string SharedSubscriptions::taker_for(uint32_t number, std::string_view subject) {
+Share SharedSubscriptions::taker(const router::QueueGroup& group, std::string_view subject,
+                                 int64_t noted_ns, size_t drawn) {
+  const std::lock_guard lock(mutex_);
+  for (size_t i = 0; i < group.members.size(); ++i)
+    if (const router::SubRef& member = group.members[(drawn + i) % group.members.size()];
+        is_seat(member))
+      if (std::string hash = taker_for(member.sub, subject, noted_ns); !hash.empty())
+        return {group.share, std::move(hash)};
+  return {};
+}
+
+std::string SharedSubscriptions::taker_for(uint32_t number, std::string_view subject,
+                                           int64_t noted_ns) {
   const auto seat = seats_.find(number);
   if (seat == seats_.end()) return {};
   const auto& [group, pattern, hash] = seat->second;
   if (subject.front() == '$' && (pattern.front() == '*' || pattern.front() == '>')) return {};
-  if (!accepts(seat->second, subject)) return {};
+  if (!accepts(seat->second, subject, noted_ns)) return {};
   if (present_.contains(seat->second)) return hash;
   // Connected members take turns at the messages for an absent member.
   for (auto at : {present_.upper_bound({group, pattern, last_taker_}),
@@ -144,13 +156,14 @@ std::string SharedSubscriptions::taker_for(uint32_t number, std::string_view sub
     for (; at != present_.end() && std::get<0>(at->first) == group &&
            std::get<1>(at->first) == pattern;
          ++at)
-      if (accepts(at->first, subject)) return last_taker_ = std::get<2>(at->first);
+      if (accepts(at->first, subject, noted_ns)) return last_taker_ = std::get<2>(at->first);
   return hash;
 }
 
-bool SharedSubscriptions::accepts(const Seat& seat, std::string_view subject) const {
+bool SharedSubscriptions::accepts(const Seat& seat, std::string_view subject,
+                                  int64_t noted_ns) const {
   const auto found = members_.find(seat);
-  return found != members_.end() &&
+  return found != members_.end() && found->second.since_ns <= noted_ns &&
          may_read(found->second.permissions.get(), std::get<1>(seat), std::get<0>(seat), subject);
 }
 

@@ -51,9 +51,10 @@ class SharedSubscriptions {
   // Call this once, before any other function. In the account's trie, a seat appears as `owner`
   // with the seat's number in SubRef::sub.
   void begin(Account& account, const router::SubRef& owner);
-  // `hash` is the hash of the client id. `device` is null if the client is offline.
+  // `hash` is the hash of the client id. `device` is null if the client is offline. `since_ns` is not earlier than
+  // SessionSubscription::since_ns.
   void add(const QueueFilter& wish, const std::string& hash, const Origin* device,
-           std::shared_ptr<const PermissionSet> permissions);
+           std::shared_ptr<const PermissionSet> permissions, int64_t since_ns);
   void remove(const QueueFilter& wish, const std::string& hash);
   // Removes all seats.
   void clear();
@@ -64,6 +65,9 @@ class SharedSubscriptions {
 
   // The session whose queue gets a message that has reached this seat. Its hash is empty if the seat does not take it.
   Share taker(uint32_t number, std::string_view subject);
+  // The same for a message that was noted at this Unix time. It chooses the first seat from `drawn` on that is not newer.
+  Share taker(const router::QueueGroup& group, std::string_view subject, int64_t noted_ns,
+              size_t drawn);
 
  private:
   // The group, its pattern, and the hash of the client id.
@@ -71,14 +75,15 @@ class SharedSubscriptions {
   struct Member {
     uint32_t number = 0;
     std::shared_ptr<const PermissionSet> permissions;
+    int64_t since_ns = 0;
   };
   // The reactor and the slot of a device.
   using Place = std::pair<uint16_t, uint32_t>;
 
   // The caller of these functions must hold the mutex.
   void place(const Seat& seat, const Origin* device);
-  std::string taker_for(uint32_t number, std::string_view subject);
-  bool accepts(const Seat& seat, std::string_view subject) const;
+  std::string taker_for(uint32_t number, std::string_view subject, int64_t noted_ns = INT64_MAX);
+  bool accepts(const Seat& seat, std::string_view subject, int64_t noted_ns) const;
   bool is_seat(router::SubRef member) const;
   bool has_group(const std::string& name) const;
   bool is_seated(const router::SubRef& member, const std::string& group,

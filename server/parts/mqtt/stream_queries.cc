@@ -194,33 +194,18 @@ std::string fault_of_queues(const Broker& broker, const Account& account) {
 bool has_stored_sessions(const Broker& broker, const Account& account) {
   js::Manager* const manager = manager_of(broker, account);
   const js::SetupRef stream = manager ? manager->catalogue().find(kSessionStream) : nullptr;
-  if (stream == nullptr) return false;
-  js::store::SubjectFilter filter;
-  filter.matches = [](std::string_view subject) {
-    return !subject.ends_with(Records::kProgressToken);
-  };
-  const auto found = stream->store->list(stream->id, filter, 1, 1);
-  return !found || !found.value().empty();  // after a failed read, the load finds out
+  return stream != nullptr && js::has_session_records(*stream);
 }
 
-std::vector<UserStream> user_streams(const Broker& broker, const Account& account) {
-  std::vector<UserStream> found;
-  const js::Manager* const manager = manager_of(broker, account);
-  if (manager == nullptr) return found;
-  for (const js::SetupRef& stream : manager->catalogue().all()) {
-    UserStream one{
-        stream->name(), {}, stream->created_ns, js::heeds_ttl(stream->config, kNsPerSecond)};
-    for (const std::string& subject : stream->config.subjects)
-      if (!subject.starts_with('$')) one.subjects.push_back(subject);
-    if (!one.subjects.empty()) found.push_back(std::move(one));
-  }
-  return found;
-}
-
-int64_t expiry_in_stream(const UserStream& stream, std::string_view headers, int64_t ts_ns) {
-  if (!stream.honours_ttl) return 0;
-  const auto ttl_ns = js::parse_message_ttl(js::PublishHeaders(headers)[js::PublishHeader::ttl]);
-  return js::expires_at(ts_ns, ttl_ns.value_or(0));
+bool read_on_worker(const Broker& broker, const Account& account, std::function<void()> work,
+                    std::function<void()> then) {
+  js::Manager* const manager = manager_of(broker, account);
+  if (manager == nullptr) return false;
+  manager->reader().read(0, [work = std::move(work), then = std::move(then)] {
+    work();
+    return then;
+  });
+  return true;
 }
 
 int64_t expiry_of_republished(std::string_view headers) {
@@ -235,22 +220,6 @@ std::shared_ptr<js::PublishResults> publish_results_of(const Broker& broker,
                                                        const Account& account) {
   if (broker.jetstream == nullptr) return std::make_shared<js::PublishResults>();
   return broker.jetstream->publish_results(account.name);
-}
-
-std::vector<StreamPosition> stream_positions(const Broker& broker, const Account& account,
-                                             int64_t since_unix_ns) {
-  std::vector<StreamPosition> positions;
-  const js::Manager* const manager = manager_of(broker, account);
-  if (manager == nullptr) return positions;
-  for (const js::SetupRef& stream : manager->catalogue().all()) {
-    if (std::ranges::all_of(stream->config.subjects,
-                            [](const std::string& subject) { return subject.starts_with('$'); }))
-      continue;
-    const auto state = stream->store->state_now(stream->id);
-    if (state && state.value().last_ts_ns >= since_unix_ns)
-      positions.push_back({stream->name(), stream->life_ns(), state.value().last_seq});
-  }
-  return positions;
 }
 
 bool StreamSubjects::take(const Broker& broker, const Account& account,
@@ -311,13 +280,13 @@ void look_at_queued_ids(const Broker&, const Account&, std::function<void(const 
                         std::function<void(const std::string&)>) {}
 std::string fault_of_queues(const Broker&, const Account&) { return {}; }
 bool has_stored_sessions(const Broker&, const Account&) { return false; }
-std::vector<UserStream> user_streams(const Broker&, const Account&) { return {}; }
-int64_t expiry_in_stream(const UserStream&, std::string_view, int64_t) { return 0; }
+bool read_on_worker(const Broker&, const Account&, std::function<void()>, std::function<void()>) {
+  return false;
+}
 int64_t expiry_of_republished(std::string_view) { return 0; }
 std::shared_ptr<js::PublishResults> publish_results_of(const Broker&, const Account&) {
   return std::make_shared<js::PublishResults>();
 }
-std::vector<StreamPosition> stream_positions(const Broker&, const Account&, int64_t) { return {}; }
 bool StreamSubjects::take(const Broker&, const Account&, const proto::Message&, int64_t) {
   return false;
 }

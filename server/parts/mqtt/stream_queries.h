@@ -28,7 +28,6 @@ class Reactor;
 namespace pipit::mqtt {
 
 inline constexpr std::string_view kQueueSubjects = kMqttQueued;
-inline constexpr std::string_view kSessionStream = "$MQTT_sess";
 
 // Both are false in a build without JetStream. [a reactor]
 bool has_streams(const Broker& broker, std::string_view account);
@@ -67,32 +66,18 @@ std::string fault_of_queues(const Broker& broker, const Account& account);
 // [may wait for the disk] Whether $MQTT_sess has the record of a session.
 bool has_stored_sessions(const Broker& broker, const Account& account);
 
-struct UserStream {
-  std::string name;
-  std::vector<std::string> subjects;
-  int64_t created_ns = 0;
-  bool honours_ttl = false;
-};
-// As AcceptedMessage::expires_ns, for a message that the stream has stored at `ts_ns`.
-int64_t expiry_in_stream(const UserStream& stream, std::string_view headers, int64_t ts_ns);
+// Runs `work` on a thread that may wait for the disk, and `then` on the first reactor. Both are dropped if the account loses
+// JetStream meanwhile. False: it has no JetStream.
+bool read_on_worker(const Broker& broker, const Account& account, std::function<void()> work,
+                    std::function<void()> then);
+
 // As AcceptedMessage::expires_ns, counted from the time at which the republishing stream has stored the message.
 int64_t expiry_of_republished(std::string_view headers);
 // [any thread] Never null.
 std::shared_ptr<js::PublishResults> publish_results_of(const Broker& broker,
                                                        const Account& account);
-// The streams of an account, without the server's own.
-std::vector<UserStream> user_streams(const Broker& broker, const Account& account);
 
-struct StreamPosition {
-  std::string stream;
-  int64_t life_ns = 0;  // differs for a stream that was recreated or restored
-  uint64_t last_seq = 0;
-};
-// The ends of those user_streams() whose last message was stored at `since_unix_ns` or later.
-std::vector<StreamPosition> stream_positions(const Broker& broker, const Account& account,
-                                             int64_t since_unix_ns);
-
-// The subjects of user_streams(), for one reactor.
+// The subjects of an account's streams, without the server's own. For one reactor.
 class StreamSubjects {
  public:
   // Whether a stream's subjects match this message. May be called inside a delivery.

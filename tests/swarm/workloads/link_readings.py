@@ -1,6 +1,6 @@
 """A chain: a device publishes at an edge, whose outbox feeds a stream at the hub, and so an MQTT session there."""
 
-from tests.swarm.exemptions import KnownDefect
+from tests.swarm.exemptions import Documented
 from tests.swarm.ledger import label_of
 from tests.swarm.mqtt_client import FULL_STORE_ORDER, MqttClient, MqttPort
 from tests.swarm.order import overtakers
@@ -8,7 +8,7 @@ from tests.swarm.streams import create_stream, read_stream
 from tests.swarm.topology import Fleet
 from tests.swarm.workload import Workload
 
-NOT_RECOVERED = KnownDefect("a restart of the hub loses the readings of remote devices for its sessions")
+UNNOTED = Documented("GUARANTEES_APPENDIX.md#lost-mqtt-messages", "0.5.0 records no copies for remote devices")
 
 
 class LinkReadings(Workload):
@@ -53,4 +53,4 @@ class LinkReadings(Workload):
         if self.session:
             self.session.wake()
             self.session.await_labels(stored, "a session at the hub gets each stored reading",
-                                      NOT_RECOVERED if len(self.edge.hub.lives) > 1 else None)
+                                      UNNOTED if self.edge.hub.lives[0].is_old_release else None)

@@ -4,13 +4,12 @@ import time
 from collections import Counter
 from typing import Any
 
-from tests.swarm.exemptions import Documented, KnownDefect
+from tests.swarm.exemptions import Documented
 from tests.swarm.ledger import Entry, Ledger
 from tests.swarm.mqtt_client import MqttClient, MqttPort
 from tests.swarm.streams import create_stream
 from tests.swarm.workload import Workload
 
-REPLAYED = KnownDefect("a start queues sourced and scheduled messages for sessions")
 RETRIED = Documented("GUARANTEES_APPENDIX.md#duplicated-mqtt-messages", "a failed write and its retry are both queued")
 AT_MOST_ONCE = Documented("GUARANTEES.md#limits-of-every-guarantee", "a republished message is a plain message")
 
@@ -22,6 +21,7 @@ class MqttCommands(Workload):
         self.port = MqttPort(self, self.node)
         self.detour = self.pick("detour", ["none", "source", "schedule", "republish", "rejected_republish"])
         self.detour_percent = 0 if self.detour == "none" else self.pick("detour_percent", [50, 100, 100])
+        self.delivers = self.detour in ("source", "schedule") and self.chance("mqtt_deliver")
         self.sleeps = self.chance("sleeps")
         self.target, self.origin = f"{self.name}.commands.door", f"{self.name}_orders"
 
@@ -32,7 +32,8 @@ class MqttCommands(Workload):
         self.indirect: list[Entry] = []
         self.acknowledged: Counter[str] = Counter()
         route = {"src": f"{self.origin}.>", "dest": f"{self.name}.commands.>"}
-        config: dict[str, Any] = {"allow_msg_schedules": self.detour == "schedule"}
+        config: dict[str, Any] = {"allow_msg_schedules": self.detour == "schedule",
+                                  "metadata": {"pipit.mqtt_deliver": str(self.delivers).lower()}}
         if self.detour == "source":
             create_stream(self, client, self.origin)
             config["sources"] = [{"name": self.origin, "subject_transforms": [route]}]
@@ -53,7 +54,8 @@ class MqttCommands(Workload):
 
     def run(self) -> None:
         while self.running(0.08):
-            if self.random.randrange(100) < self.detour_percent:
+            # The previous release loses or replays these commands.
+            if self.random.randrange(100) < self.detour_percent and not self.node.lives[-1].is_old_release:
                 self.indirect.append(entry := self.add_indirect())
             else:
                 self.direct.append(entry := self.ledger.add(self.target))
@@ -72,10 +74,11 @@ class MqttCommands(Workload):
         if self.detour.endswith("republish"):
             self.door.await_labels(indirect, "a session gets republished messages",
                                    AT_MOST_ONCE if self.node.has_crashed else None)
+        elif self.delivers:
+            self.door.await_labels(indirect, "a session gets sourced and scheduled messages")
         else:
             replayed = indirect & self.door.copies().keys()
-            self.expect(not replayed, "a restart sends no old commands", sorted(replayed),
-                        unless=REPLAYED if len(self.node.lives) > 1 else None)
+            self.expect(not replayed, "a restart sends no old commands", sorted(replayed))
         copies = self.door.copies()
         again = [entry for entry in self.direct if 0 < self.acknowledged[entry.label] < copies[entry.label]]
         self.expect(not again, "a clean restart repeats no acknowledged command", again,

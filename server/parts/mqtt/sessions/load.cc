@@ -14,7 +14,6 @@
 #include "protocol/headers.h"
 #include "protocol/jetstream/api_requests.h"
 #include "protocol/short_hash.h"
-#include "protocol/to_size.h"
 #include "server/broker/broker.h"
 #include "server/broker/reactor.h"
 #include "server/client/js_api/ordered_reader.h"
@@ -22,10 +21,10 @@
 #include "server/parts/mqtt/message_headers.h"
 #include "server/parts/mqtt/own_copy.h"
 #include "server/parts/mqtt/service.h"
-#include "server/parts/mqtt/sessions/catch_up.h"
 #include "server/parts/mqtt/sessions/filters.h"
 #include "server/parts/mqtt/sessions/nats_records.h"
 #include "server/parts/mqtt/sessions/nats_streams.h"
+#include "server/parts/mqtt/sessions/old_progress.h"
 #include "server/parts/mqtt/sessions/open_session.h"
 #include "server/parts/mqtt/sessions/session_permissions.h"
 #include "server/parts/mqtt/sessions/session_record.h"
@@ -178,9 +177,8 @@ class Loader : public std::enable_shared_from_this<Loader> {
 
   void take_session(const JsApiClient::Answer& message) {
     std::string_view name = message.subject.substr(kSessionSubjects.size());
-    if (name == Records::kProgressToken) {
-      progress_ = CopyProgress::read(message.body);
-      progress_.unix_ns = std::max(progress_.unix_ns, memory_.left_store_ns);
+    if (message.subject == kOldProgressSubject) {
+      old_progress_ = {std::string(message.body), message.place().ts_ns};
     } else if (name.ends_with(Records::kReleasedToken)) {
       name.remove_suffix(Records::kReleasedToken.size());
       releases_.emplace(name, message.body);
@@ -476,33 +474,20 @@ class Loader : public std::enable_shared_from_this<Loader> {
   // Runs before any client is served, so that the missed messages precede new ones.
   void copy_missed() {
     if (!has_unsaved_) drop_their_records();
-    std::set<std::string> patterns;
-    CatchUp what;
-    for (const auto& [hash, session] : sessions_)
-      for (const SessionSubscription& sub : session->subscriptions) {
-        QueueFilters wishes;
-        add_wishes(*session, sub, wishes);
-        for (const QueueFilter& wish : wishes)
-          if (wish.group.empty())
-            patterns.insert(wish.pattern);
-          else
-            what.groups[wish.group].push_back(
-                {wish.pattern, hash, sub.since_ns, session->access.group_permissions()});
-      }
-    what.patterns.assign(patterns.begin(), patterns.end());
-    what.progress = std::move(progress_);
-    what.most = to_size(broker_.settings()->options.mqtt.max_queued_messages);
-    catch_up(api_, realm_.records(), std::move(what),
-             [self = shared_from_this(),
-              progress = CopyProgress::now(reactor_, api_.account())](bool is_complete) {
-               if (is_complete) Records::save_progress(self->api_, progress);
-               self->charge_ = {};
-               for (const auto& [hash, session] : std::exchange(self->sessions_, {}))
-                 self->realm_.sessions().park(session, self->reactor_.now_ns());
-               self->warn_of_excess();
-               self->set_failure({});
-               self->done_({Loaded::kept, {}, self->unloaded_ == 0});
-             });
+    if (old_progress_)
+      for (const auto& [hash, session] : sessions_)
+        for (const QueueFilter& wish : session->collected)
+          old_progress_->patterns.insert(wish.pattern);
+    NotedCopies* const copies = realm_.upkeep().noted_copies();
+    if (copies == nullptr) return;  // the server stops, or the account was removed
+    copies->catch_up(old_progress_, [self = shared_from_this()] {
+      self->charge_ = {};
+      for (const auto& [hash, session] : std::exchange(self->sessions_, {}))
+        self->realm_.sessions().park(session, self->reactor_.now_ns());
+      self->warn_of_excess();
+      self->set_failure({});
+      self->done_({Loaded::kept, {}, self->unloaded_ == 0});
+    });
   }
 
   // A session that is not loaded would miss messages, so all sessions are loaded even if they
@@ -535,7 +520,7 @@ class Loader : public std::enable_shared_from_this<Loader> {
   std::set<std::pair<std::string, uint16_t>> pubrels_;  // hash and packet id
   bool has_pubrels_ = false;                            // kPubrelStream exists
   std::vector<RetainedRef> unstored_;                   // set before the streams were created
-  CopyProgress progress_;
+  std::optional<OldProgress> old_progress_;
   size_t saving_ = 0;
   size_t unloaded_ = 0;                             // retained messages
   bool has_unknown_ = false, has_unsaved_ = false;  // records

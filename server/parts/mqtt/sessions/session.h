@@ -41,7 +41,7 @@ struct SessionSubscription {
   // The subscription ignores messages up to this sequence of $MQTT_msgs, which were queued for
   // others. OpenSession::save() changes kNotBegun to kBeginning, and then to a sequence.
   mutable uint64_t after_seq = 0;
-  mutable int64_t since_ns = 0;  // Unix time; for what catch_up() copies
+  mutable int64_t since_ns = 0;  // Unix time; it ignores messages that were noted earlier
 
   void confirm() const {
     is_new = false;

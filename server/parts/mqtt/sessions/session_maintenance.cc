@@ -43,7 +43,6 @@ void SessionMaintenance::begin(Reactor& reactor) {
 }
 
 void SessionMaintenance::end() {
-  continue_stop();
   if (api_ != nullptr) api_->close(proto::CloseReason::client_closed);
   for (const std::string& what : failures_) broker_.incidents.set_failure(what, {});
   std::unique_lock lock(mutex_);
@@ -66,7 +65,7 @@ void SessionMaintenance::tend() {
   realm_.storage().tend();
   remake_streams();
   tend_sessions();
-  note_progress();
+  if (NotedCopies* const copies = noted_copies()) copies->tend();
   expire_retained();
   tell_overflows();
   if (std::vector<uint64_t> cids = realm_.senders().take_retired(); !cids.empty())
@@ -118,7 +117,6 @@ void SessionMaintenance::finish_remake(std::string_view stream, const Result<voi
     realm_.sessions().outdate(realm_.queues().remakes());
     awaits_saves_ = true;
     tend_sessions();
-    progress_writes_ = 2;
   }
   remake_streams();
 }
@@ -167,46 +165,6 @@ void SessionMaintenance::expire_retained() {
   if (realm_.is_loading()) return;  // the disk would keep them
   for (std::string& subject : realm_.retained().remove_expired(unix_time_ms(), kAtOnce))
     realm_.records().rewrite_retained(*api_, std::move(subject));
-}
-
-void SessionMaintenance::note_progress() {
-  // A stop does not wait for room in the store. The next start copies these messages again.
-  if (realm_.records().is_retrying()) continue_stop();
-  if (collector_ == nullptr || !realm_.is_loaded()) return;  // catch_up() comes first
-  // The second write covers a message that was copied before its stream stored it.
-  if (collector_->has_copied()) progress_writes_ = 2;
-  if (progress_writes_ > 0 && !is_saving_progress_) save_progress();
-}
-
-void SessionMaintenance::save_last_progress(std::function<void()> done) {
-  if (api_ == nullptr || collector_ == nullptr || !realm_.is_loaded()) return done();
-  collector_->flush();
-  if (!collector_->has_copied() && progress_writes_ == 0 && !is_saving_progress_) return done();
-  on_last_progress_ = std::move(done);
-  save_progress();
-}
-
-void SessionMaintenance::save_progress() {
-  is_saving_progress_ = true;
-  progress_writes_ = std::max(progress_writes_ - 1, 0);
-  const auto write = [this, progress = CopyProgress::now(*reactor_, account_),
-                      is_last = on_last_progress_ != nullptr] {
-    is_saving_progress_ = false;
-    Records::save_progress(*api_, progress);
-    reactor_->mailbox().publish();
-    if (is_last) api_->after_publishes([this] { continue_stop(); });
-  };
-  // After this round, the copier has received every message up to these positions.
-  api_->after_publishes([this, write] {
-    if (collector_ == nullptr) return;
-    collector_->after_copies([this, write] {
-      if (api_ != nullptr) api_->later(write);
-    });
-  });
-}
-
-void SessionMaintenance::continue_stop() {
-  if (on_last_progress_) std::exchange(on_last_progress_, nullptr)();
 }
 
 void SessionMaintenance::look_at_queues([[maybe_unused]] bool full) {

@@ -33,8 +33,8 @@ class SessionMaintenance {
   void begin(Reactor& reactor);
   // [the first reactor] The account was removed: closes its endpoints, and ends their interest.
   void end();
-  // [the first reactor] The server stops, and its clients are closed. Saves the CopyProgress, and calls `done` there.
-  void save_last_progress(std::function<void()> done);
+  // [the first reactor] Null before begin(), and once the reactor is closing.
+  NotedCopies* noted_copies() { return collector_ == nullptr ? nullptr : &collector_->noted(); }
   // [any thread, after begin()] As SessionCopier::change().
   void collect(const Session& session, const QueueFilters& before, const QueueFilters& now,
                const Origin* device);
@@ -62,9 +62,6 @@ class SessionMaintenance {
   void finish_remake(std::string_view stream, const Result<void>& result);
   void tend_sessions();
   void expire_retained();
-  void note_progress();
-  void save_progress();
-  void continue_stop();
   // `full` is true if the store has rejected a write for lack of space.
   void look_at_queues(bool full);
   void shorten_all(const std::vector<LongQueue>& queues, bool full, int64_t began_ns);
@@ -95,13 +92,10 @@ class SessionMaintenance {
   std::set<std::string> shortened_;                       // queues that the log has named
   // The queues to shorten; the last entry is in progress.
   std::vector<Shortening> to_shorten_;
-  int progress_writes_ = 0;                 // remaining writes, one per second
   bool has_long_queues_ = false;            // at the latest check
   std::pair<uint64_t, int64_t> looked_at_;  // the last sequence and max_queued_messages then
   int64_t clock_offset_ns_ = 0;             // by which the stored wills are dated
   std::set<std::string> failures_;          // the names reported to Incidents
-  std::function<void()> on_last_progress_;  // not null while the stop waits
-  bool is_saving_progress_ = false;
   bool had_surplus_ = false;
   bool is_remaking_ = false, remake_failed_ = false;
   bool awaits_saves_ = false;  // a stream was recreated, and some sessions may be outdated

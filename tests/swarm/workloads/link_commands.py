@@ -1,0 +1,51 @@
+"""A chain: the hub stores commands, and an edge's copy with pipit.mqtt_deliver queues them for a device that sleeps."""
+
+from typing import Any
+
+from tests.swarm.ledger import Ledger
+from tests.swarm.mqtt_client import MqttClient, MqttPort
+from tests.swarm.streams import create_stream
+from tests.swarm.topology import Fleet
+from tests.swarm.workload import Workload
+
+
+class LinkCommands(Workload):
+    sees_disk_errors = True
+
+    def configure(self) -> None:
+        self.edge = self.world.shared(Fleet).edge(self)
+        self.port = MqttPort(self, self.edge.node)
+        self.kind = self.pick("kind", ["mirror", "source"])
+        self.is_shared = self.chance("shared", 30)
+
+    def set_up(self) -> None:
+        office = self.connect(self.edge.hub)
+        self.ledger = Ledger(self, office)
+        create_stream(self, office)
+        self.door = MqttClient(self.port, "door")
+        self.door.subscribe(f"{'$share/doors/' * self.is_shared}{self.name}_here/#", 2)
+        origin = {"name": self.name, "external": {"api": "$JS.hub.API"},
+                  "subject_transforms": [{"src": f"{self.name}.>", "dest": f"{self.name}_here.>"}]}
+        config: dict[str, Any] = {"mirror": origin} if self.kind == "mirror" else {"sources": [origin]}
+        create_stream(self, self.connect(self.edge.node), f"{self.name}_copy",
+                      metadata={"pipit.mqtt_deliver": "true"}, **config)
+
+    def send(self) -> None:
+        # The previous release ignores the key. With the header of a QoS 2 device, each repeat is a defect.
+        if not self.edge.node.lives[-1].is_old_release:
+            self.ledger.store(self.ledger.add(f"{self.name}.door", {"Nmqtt-Pub": "2"}))
+
+    def run(self) -> None:
+        while self.running(0.05):
+            self.send()
+            if self.random.random() < 0.1:
+                self.random.choice([self.door.sleep, self.door.wake])()
+        self.door.wake()
+
+    def check(self) -> None:
+        if not self.port.check_storage():
+            return
+        self.send()
+        self.door.await_labels(list(self.ledger.entries), "a device gets each stored command")
+        twice = [label for label, count in self.door.copies().items() if count > 1]
+        self.expect(not twice, "a device gets a command once", twice, unless=self.port.repeated_qos2())
