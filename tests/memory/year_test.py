@@ -7,7 +7,8 @@ Each day brings accounts, users, pages, MQTT sessions, streams, consumers and le
 and removes those of the day before. The server is killed or stopped only in the first half. In the second half its memory,
 open files and disk level off. When everything is deleted, its allocated bytes and its ledger are within 1 MB of the start.
 
-With --full, the same process runs for a second year. It must return to the start again, and its resident memory must not grow.
+With --full, the same process runs for a second year. It must return to the start again, apart from that year's removed
+accounts, and its resident memory must not grow.
 Resident memory cannot return to the start, because glibc keeps partly used pages and a cache for each thread.
 """
 
@@ -40,6 +41,7 @@ ARGS = PARSER.parse_args()
 DAYS = ARGS.days or (365 if ARGS.full else 24)
 DISK_LIMIT = 16 * MB
 HOME = {"user": "home", "pass": "secret"}
+REMOVED_ACCOUNT = 1400  # the bytes that it keeps until the next start, by docs/OPERATING.md
 EMPTY_MARGINS = {"allocated": MB, "reported": MB, "files": 24, "disk": DISK_LIMIT // 2}  # above the start
 Figures = dict[str, int]
 
@@ -254,7 +256,7 @@ def first_year(server: ServerProcess, heap: HeapProbe, start: Figures, resident:
 def second_year(server: ServerProcess, heap: HeapProbe, start: Figures, resident: list[int]) -> None:
     live(server, heap, range(DAYS, 2 * DAYS), resident)
     delete_everything(server)
-    await_within(server, heap, start, EMPTY_MARGINS)
+    await_within(server, heap, start, EMPTY_MARGINS | {"allocated": MB + DAYS * REMOVED_ACCOUNT})
 
 
 def resident_memory_levels_off(resident: list[int]) -> None:
