@@ -212,7 +212,7 @@ def answers_traces_and_schedules_stay_within_reply():
         copy = backend.request("$JS.API.DIRECT.GET.ROOM.say.ann.later")
         equal((copy.data, senders(copy)), (b"of ben", ["ann"]))
         check("reply subjects" in error_of(api(ann, "STREAM.SNAPSHOT.ROOM", {"deliver_subject": "say.ben.a"})))
-        for config in ({"republish": {"src": ">", "dest": "say.ben.>"}},
+        for config in ({"republish": {"src": ">", "dest": "say.ben.>"}}, {"metadata": {"pipit.mqtt_deliver": "true"}},
                        {"sources": [{"name": "X", "external": {"api": "say.ben", "deliver": "say.ben"}}]}):
             answer = api(ann, "STREAM.CREATE.OWN", {"name": "OWN", "subjects": ["own"], **config})
             check("permissions violation" in error_of(answer), answer)
