@@ -128,6 +128,20 @@ TEST_CASE("mqtt qos 2: for version 3 a message that can never be stored is compl
   CHECK(rig.device.events() == Lines{"PUBREC 7", "route on", "PUBCOMP 7"});
 }
 
+TEST_CASE("mqtt qos 2: version 3 is disconnected after a minute without PUBREC") {
+  Qos2Rig rig(true, Device::Version::v311);
+  rig.receive(7, "on");
+  for (uint32_t second = 0; second < rig.jetstream.requests.size(); ++second) {
+    REQUIRE(second < 70);
+    rig.answer(second, FakeJetStream::kFull);
+    CHECK(rig.device.events().empty());
+    CHECK_FALSE(rig.device.pauses().any());
+    rig.pass_a_second();
+  }
+  CHECK(rig.jetstream.requests.size() > 60);
+  CHECK(rig.device.events() == Lines{"fail 151"});
+}
+
 TEST_CASE("mqtt qos 2: for version 3 a full store delays PUBREC") {
   Qos2Rig rig(true, Device::Version::v311);
   rig.receive(7, "on");

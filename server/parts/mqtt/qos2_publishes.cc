@@ -148,13 +148,20 @@ void Qos2Publishes::on_saved(uint16_t packet_id, const Result<void>& result) {
                              : !result.ok();
   if (!insists) device_.acknowledge(Packet::pubrec, packet_id, reason_of_write(result));
   if (insists)
-    device_.api().in_a_second(
-        device_.while_open([this, packet_id] { save_with_session(packet_id, /*pauses=*/false); }));
+    device_.api().in_a_second(device_.while_open([this, packet_id] { retry_save(packet_id); }));
   else if (!result.ok())
     received().erase(packet_id);
   // Later messages do not wait for a full store.
   if (!result.ok()) std::erase(unreleased_, packet_id);
   if (std::exchange(awaits_save_, false)) device_.endpoint().pauses().resume(Pause::mqtt_session);
+}
+
+// The first retry may follow at once, and each further one after a second.
+void Qos2Publishes::retry_save(uint16_t packet_id) {
+  if (received()[packet_id].failed_saves++ <= Records::kRetryS)
+    return save_with_session(packet_id, /*pauses=*/false);
+  device_.fail(Reason::quota_exceeded, "a message with QoS 2 could not be stored",
+               CloseReason::kicked);
 }
 
 // ---- From PUBREL to PUBCOMP.

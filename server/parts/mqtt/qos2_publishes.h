@@ -47,6 +47,7 @@ class Qos2Publishes {
   void save_with_session(uint16_t packet_id, bool pauses);
   void save(uint16_t packet_id);
   void on_saved(uint16_t packet_id, const Result<void>& result);
+  void retry_save(uint16_t packet_id);
   void store(uint16_t packet_id);
   void complete(uint16_t packet_id, const Result<void>& result);
 

@@ -134,6 +134,7 @@ struct ReceivedPublish {
   bool is_refused = false;    // permissions have prevented its routing
   bool is_queued = false;     // the copy for non-shared subscriptions is queued
   bool is_in_stream = false;  // an outbox, or `acking_stream`, has its copy
+  uint8_t failed_saves = 0;   // attempts to store it before PUBREC
   std::vector<Share> shares = {};
   std::string mapped = {};         // its subject then, if a mapping has changed it
   std::string acking_stream = {};  // as in Publication
