@@ -27,10 +27,11 @@ def fill(hub, topic):
     return count
 
 
-def await_two_looks_at_the_queues(home):
-    """One client is connected, and one is absent. The server looks each second, and has done so twice when this session ends."""
+def await_two_looks_at_the_queues(home, clients=1, absent=1):
+    """The counts are those of the other clients. The server looks each second, and has done so twice when this session ends."""
     home.device("clock", 5, properties=[(0x11, 2)]).goodbye()
-    wait_until(lambda: [home.json("/varz")["mqtt"][key] for key in ("clients", "absent_sessions")] == [1, 1])
+    wait_until(lambda: [home.json("/varz")["mqtt"][key] for key in ("clients", "absent_sessions")]
+               == [clients, absent])
 
 
 def case_a_retained_message_right_after_its_removal():
@@ -123,6 +124,8 @@ def case_a_full_store_grants_only_stored_subscriptions():
             wanted = ("new", 1), ("same", 1), ("raised", 2), ("live/#", 1), ("plain", 0)
             equal(lamp.subscribe(*wanted), [refusal, 1, 1, 0, 0])
             equal(home.device(version=version).subscribe("new", qos=1), [1])
+            # The check that follows a refused write would shorten the queue while its client is offline.
+            await_two_looks_at_the_queues(home, clients=3, absent=0)
             slow.close()
             slow = home.keeper("slow")
             equal(slow.subscribe("big", qos=1), [1])
