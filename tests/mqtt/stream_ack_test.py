@@ -90,6 +90,22 @@ def case_only_the_publisher_waits_for_a_full_stream() -> None:
         equal(sorted(payloads(home.keeper("asleep").take(len(readings) + 10))), readings + [b"news"] * 10)
 
 
+def case_reconnects_do_not_multiply_a_waiting_message() -> None:
+    with Home(top="reactors: 1") as home:
+        home.api("STREAM.CREATE.T", settings(max_msgs=1))
+        home.device().publish("t/a", "1", qos=1)
+        for _ in range(3):
+            sensor = home.keeper("sensor")
+            begin_publish(sensor, b"2", 1)
+            sensor.vanish()
+        sensor = home.keeper("sensor")
+        begin_publish(sensor, b"2", 1)
+        await_maintenance(home)
+        home.api("STREAM.UPDATE.T", settings())
+        sensor.expect(PUBACK)
+        equal(stored(home), [b"1", b"2"])
+
+
 def case_a_sealed_stream_confirms_nothing_until_it_is_deleted() -> None:
     with Home(top=THREADS) as home:
         home.api("STREAM.CREATE.T", settings())

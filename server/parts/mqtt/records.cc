@@ -67,11 +67,6 @@ Result<void> result_of_acked_copy(const JsApiClient& api, const StoredPublish& p
   return result;
 }
 
-bool lacks_only_acked_copy(const StoredPublish& publish) {
-  return publish.to_stream && !publish.acking_stream.empty() && !publish.to_queues &&
-         !publish.to_retained && std::ranges::none_of(publish.shares, &Share::is_due);
-}
-
 // Calls `done` of this message, and of the finished messages that waited for it.
 void answer_in_turn(std::shared_ptr<StoredPublish> publish) {
   publish->is_over = true;
@@ -84,6 +79,11 @@ void answer_in_turn(std::shared_ptr<StoredPublish> publish) {
 }
 
 }  // namespace
+
+bool StoredPublish::lacks_only_acked_copy() const {
+  return to_stream && !acking_stream.empty() && !to_queues && !to_retained &&
+         std::ranges::none_of(shares, &Share::is_due);
+}
 
 Records::Records(const Broker& broker, Retained& retained, Queues& queues,
                  std::shared_ptr<MemoryOwner> retried,
@@ -501,7 +501,7 @@ void Records::end_attempt(JsApiClient& api, const std::shared_ptr<StoredPublish>
     if (publish->has_to_wait) api.later([publish] { publish->held = {}; });
     return answer_in_turn(publish);
   }
-  const bool affects_others = !lacks_only_acked_copy(*publish);
+  const bool affects_others = !publish->lacks_only_acked_copy();
   if (affects_others)
     ++retrying_;
   else if (publish->on_stream_retry)

@@ -69,6 +69,8 @@ struct StoredPublish {
 
   // Whether `done` has been called.
   bool is_answered() const { return is_over && !has_to_wait; }
+  // Whether `acking_stream` is the only destination that still needs a write.
+  bool lacks_only_acked_copy() const;
 
   // The state of the write in progress:
   int left = 0, attempts = 0;
