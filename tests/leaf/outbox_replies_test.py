@@ -102,6 +102,42 @@ def test_the_hub_replaces_its_stream():
             equal([numbers(there, "R&D"), state(near)["repeated"]], [list(range(5, 55)), 0])
 
 
+def move_the_stream(far: ServerProcess, here: NatsClient, there: NatsClient, line: Line) -> None:
+    """After five messages, the link's account loses JetStream, and imports the subjects from the account OTHER."""
+    store(here, 0, 5)
+    wait_empty(here)
+    api(there, "STREAM.DELETE.telemetry")
+    far.stop()
+    config = importing_hub("service", "telemetry.>").replace(
+        "jetstream: enabled, users: [ { user: app", "users: [ { user: edge, password: edge }, { user: app")
+    far.config.write_text(config.replace("@DIR@", str(far.folder)))
+    far.launch()
+    line.target = leaf_port(far.ready())
+
+
+def test_the_stream_moves_to_an_import() -> None:
+    for binary in (PIPIT, None):
+        with edge(binary=binary) as (near, far, here, there, line):
+            move_the_stream(far, here, there, line)
+            other = NatsClient(far.port(), **OTHER)
+            add_stream(other, "moved", max_msg_size=1000, **SUBJECTS)
+            store(here, 5, 50)
+            wait_empty(here)
+            equal([numbers(other, "moved"), state(near)["repeated"]], [list(range(5, 55)), 0])
+            here.request("telemetry.a", b"1" * 2000)
+            wait_until(lambda: state(near)["refused"] == 1)
+
+
+def test_a_move_to_another_domain_advises_a_restart() -> None:
+    """The outbox cannot distinguish the new stream from that of any other edge."""
+    with edge() as (near, far, here, there, line):
+        move_the_stream(far, here, there, line)
+        with another_edge(leaf_port(far), NatsClient(far.port()), "moved") as archive:
+            store(here, 5, 5)
+            wait_until(lambda: "restart this edge" in str(near.json("/overviewz")["reasons"]))
+            equal([state(near)["sent"], numbers(archive, "moved")], [5, [5]])
+
+
 def test_a_mapping_to_another_stream():
     for binary in (PIPIT, None):
         with edge(READABLE, binary=binary, hub=JETSTREAM_HUB.replace("APP {", MAPPING)) as (near, _, here, there, line):

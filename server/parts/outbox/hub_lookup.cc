@@ -81,6 +81,10 @@ HubStreams::Stream hub_stream_of(const StreamInfo& info, bool is_clustered) {
           .created_ns = info.created.time_since_epoch().count()};
 }
 
+std::string subject_in_domain(const js::api::Request& request, const std::string& domain) {
+  return domain.empty() ? request.subject() : request.subject("$JS." + domain + ".API.");
+}
+
 }  // namespace
 
 HubLookup::HubLookup(Reactor& home, std::string inbox, HubStreams& streams,
@@ -99,6 +103,7 @@ void HubLookup::set_link(OutboundLeafLink* link) {
   link_ = link;
   if (link != nullptr) replies_.begin_link(link->domain());
   failing_ns_ = mute_until_ns_ = 0;
+  has_answered_ = has_timed_out_ = false;
 }
 
 void HubLookup::interrupt() {
@@ -120,14 +125,19 @@ void HubLookup::cancel() {
 
 // ---- Requests.
 
+bool HubLookup::is_api_absent() const {
+  if (has_timed_out_ && !has_answered_) return true;
+  return link_->reach(subject_in_domain(js::api::list_streams(">"), link_->domain())) ==
+         LeafLink::Reach::nobody;
+}
+
 // Errc::denied: the hub will never answer.
 void HubLookup::ask(Requests& requests, const js::api::Request& request, Then then,
                     const std::string& other_domain) {
   const std::string name = "?" + std::to_string(++last_request_);
   requests[name] = std::move(then);
   const std::string& domain = other_domain.empty() ? link_->domain() : other_domain;
-  const std::string subject =
-      domain.empty() ? request.subject() : request.subject("$JS." + domain + ".API.");
+  const std::string subject = subject_in_domain(request, domain);
   const LeafLink::Reach reach = link_->reach(subject);
   const bool is_mute = home_.now_ns() < mute_until_ns_;
   if (reach == LeafLink::Reach::somebody && !is_mute) {
@@ -244,6 +254,7 @@ bool HubLookup::fail_if_temporary(const Error& error) {
 }
 
 void HubLookup::time_out() {
+  has_timed_out_ = true;
   fail_if_temporary(Error{Errc::timeout, 0, kLookup, "its JetStream does not answer"});
 }
 
@@ -259,6 +270,7 @@ void HubLookup::begin(const std::vector<std::string>& patterns) {
 }
 
 void HubLookup::on_streams(const Result<MessageView>& answer) {
+  has_answered_ = has_answered_ || answer.ok();
   const auto page = answer.ok() ? read_streams(answer.value().payload, kLookup)
                                 : Result<Page<StreamInfo>>(answer.error());
   constexpr uint16_t kClusterUnavailable = 10008;

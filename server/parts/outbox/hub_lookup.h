@@ -72,6 +72,9 @@ class HubLookup : public std::enable_shared_from_this<HubLookup> {
   // False if the hub has refused to list its streams, or was never asked.
   bool hub_lists() const { return hub_lists_; }
   int64_t begun_ns() const { return begun_ns_; }
+  // True if nothing at the hub subscribes to its JetStream API. nats-server announces the API even for an account without
+  // JetStream, so this is also true if a lookup has timed out and none was ever answered on this link. Needs a link.
+  bool is_api_absent() const;
   // When the lookup began, or got its last answer.
   int64_t answered_ns() const { return answered_ns_; }
 
@@ -107,6 +110,7 @@ class HubLookup : public std::enable_shared_from_this<HubLookup> {
   const Events events_;
   OutboundLeafLink* link_ = nullptr;
   bool is_running_ = false, hub_lists_ = false;
+  bool has_answered_ = false, has_timed_out_ = false;  // on this link
   int64_t begun_ns_ = 0, answered_ns_ = 0;
   int64_t failing_ns_ = 0;     // since when lookups fail; 0: they do not
   int64_t mute_until_ns_ = 0;  // the hub is not asked, because it did not answer for long

@@ -72,6 +72,10 @@ void Outbox::set_aside(const std::string& subject, Obstacle obstacle, uint64_t s
 }
 
 void Outbox::report_unacknowledged(const std::string& subject) {
+  if (has_ignored_reply_ && lookup_->replies().is_listed(subject))
+    return set_fault(
+        "the hub's stream does not acknowledge messages on " + subject + kRestartAdvice,
+        "NO_STREAM");
   set_fault("the hub accepts messages on " + subject +
                 ", but no stream acknowledges them. If their stream is behind a stream "
                 "import, no acknowledgement can return: use a service import. Otherwise the hub "

@@ -166,8 +166,9 @@ void Outbox::check_backlog() {
   if (!batch_answers_)
     text += ". The remote's user also needs the permission to subscribe to _INBOX.>";
   set_warning(Warning::slow_backlog, text + ". Otherwise set `ordered: false`");
+  const bool is_silent = !streams_.was_set() || lookup_->is_api_absent();
   if (lookup_->hub_lists() &&
-      now - lookup_->begun_ns() > (streams_.was_set() ? kRelistNs : kRelistSilentHubNs))
+      now - lookup_->begun_ns() > (is_silent ? kRelistSilentHubNs : kRelistNs))
     wants_list_ = true;
 }
 

@@ -291,11 +291,13 @@ bool Outbox::is_from_hub(const std::string& subject, const Entry* entry,
                                                    receipt, message.payload);
   if (verdict == Verdict::accepted) return true;
   const bool is_listed = streams_.listed(subject) != nullptr;
-  if (verdict == Verdict::redirected) {
+  if (verdict == Verdict::redirected ||
+      (lookup_->replies().check_moved(receipt, message.payload) && lookup_->is_api_absent())) {
     if (is_listed)
       streams_.suspend_batches(streams_.number_of(subject), home_.now_ns() + kListAgeNs);
     return true;
   }
+  has_ignored_reply_ = true;
   if (is_listed && awaits_reply && entry->unanswered >= 2) {
     // A refusal names no domain, so no query finds its stream. It releases nothing, and lets later messages pass.
     if (receipt.error) return true;
@@ -334,6 +336,7 @@ void Outbox::finish_stored(int64_t sent_ns) {
   if (stored_.empty()) return;
   const int64_t now = home_.now_ns();
   answers_come_ = true;
+  has_ignored_reply_ = false;
   size_t size = 0;
   for (const OutboxMessage& taken : stored_) {
     size += taken.size();

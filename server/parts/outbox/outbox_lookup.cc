@@ -57,7 +57,8 @@ void Outbox::on_lookup_failed(const Error& error, int64_t failing_for_ns) {
     return pump_soon();
   }
   if (failing_for_ns > 2 * kNsPerSecond && (status_.fault.empty() || !hub_was_always_silent()))
-    set_fault("cannot query which messages the hub has stored: " + error.text);
+    set_fault("cannot query which messages the hub has stored: " + error.text +
+              (has_ignored_reply_ ? kRestartAdvice : ""));
   pause(kNsPerSecond / 2);
 }
 

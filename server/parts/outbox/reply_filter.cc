@@ -126,4 +126,10 @@ ReplyFilter::Verdict ReplyFilter::check(const std::string& subject, uint64_t seq
   return is_target(other) ? Verdict::redirected : Verdict::ignored;
 }
 
+bool ReplyFilter::check_moved(const js::PubAckText& reply, std::string_view text) const {
+  if (link_domain_.empty()) return false;
+  if (!reply.error) return !is_outside_domain(reply, text, link_domain_);
+  return others_.contains({decode_scanned(reply.stream, text), link_domain_});
+}
+
 }  // namespace pipit

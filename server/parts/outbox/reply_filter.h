@@ -6,6 +6,9 @@
 // A mapping can redirect a listed subject to another stream. That stream's replies count only with evidence (Relation), which
 // one query provides. The silence of the listed stream is no evidence, because its disk may be stalled.
 //
+// An account that has lost JetStream cannot replace the list. The list stays, because an empty one would trust every edge, and
+// check_moved() recognises the stream that now stores the subjects.
+//
 // No I/O. One thread.
 #pragma once
 #include <cstdint>
@@ -63,6 +66,10 @@ class ReplyFilter {
   // `seq`: the message, if the listed stream may still reply to it individually; otherwise 0, which permits no redirection.
   Verdict check(const std::string& subject, uint64_t seq, const js::PubAckText& reply,
                 std::string_view text);
+  // For a reply that check() has not accepted, while the hub's API has no subscriber. Returns true for an acknowledgement with
+  // the link's non-empty domain, and for a refusal by a stream that has sent one.
+  bool check_moved(const js::PubAckText& reply, std::string_view text) const;
+  bool is_listed(std::string_view subject) const { return find(subject) != nullptr; }
 
  private:
   struct Other {
