@@ -36,13 +36,56 @@ bool RemoteLiveness::was_link_closed() const {
   return watch_ && watch_->closed_links > 0 && watch_->closed_links == watch_->links;
 }
 
-bool RemoteLiveness::is_over(int64_t since_ns, int64_t span_ns, int64_t now_ns) {
-  return deadline_.is_over(PeerTime::without_pauses(), {since_ns, span_ns / 2}, span_ns / 2, now_ns,
-                           [this] { return wire_.send_probe(api_subject_); });
+bool RemoteLiveness::is_over(LinkDeadline& deadline, int64_t since_ns, int64_t span_ns,
+                             int64_t now_ns) {
+  return deadline.is_over(PeerTime::without_pauses(), {since_ns, span_ns / 2}, span_ns / 2, now_ns,
+                          [this] { return wire_.send_probe(api_subject_); });
+}
+
+int64_t RemoteLiveness::reply_timeout_ns() const {
+  return (5 * kLivenessSecondNs) << std::max(doublings_, 1);
 }
 
 bool RemoteLiveness::is_reply_late(int64_t asked_ns, int64_t now_ns) {
-  return is_over(asked_ns, (5 * kLivenessSecondNs) << std::max(doublings_, 1), now_ns);
+  return is_over(deadline_, asked_ns, reply_timeout_ns(), now_ns);
+}
+
+void RemoteLiveness::count_failure(Blocked kind, int limit) {
+  if (std::exchange(failing_, kind) != kind) failures_ = 0;
+  failures_ = std::min(failures_ + 1, limit);
+  if (failures_ == limit) blocked_ = kind;
+}
+
+void RemoteLiveness::on_no_responders(bool is_outage) {
+  constexpr int kAttempts = 10;  // links and imports may still be starting
+  if (is_outage)
+    blocked_ = failing_ = Blocked::nothing;
+  else
+    count_failure(Blocked::requests, kAttempts);
+}
+
+// A reconnect can lose one request. After a silence, replies may wait for minutes on a slow link further away.
+void RemoteLiveness::on_no_reply() {
+  constexpr int kAttempts = 2, kAttemptsAfterSilence = 32;
+  count_failure(Blocked::replies, doublings_ == 0 ? kAttempts : kAttemptsAfterSilence);
+}
+
+void RemoteLiveness::on_reply() {
+  if (failing_ != Blocked::deliveries) failing_ = Blocked::nothing;
+  if (blocked_ != Blocked::deliveries) blocked_ = Blocked::nothing;
+}
+
+void RemoteLiveness::on_arrival(const std::string& stalled_on, int64_t now_ns) {
+  if (stalled_on.empty() || stalled_on != stalled_on_) {
+    blocked_ = failing_ = Blocked::nothing;
+    stalled_on_ = stalled_on;
+    stalled_ns_ = now_ns;
+    return;
+  }
+  // Only the newest heartbeat counts, because a slow disk lets old ones queue up here.
+  if (!wire_.has_arrivals() &&
+      is_over(flow_deadline_, stalled_ns_, reply_timeout_ns() + 2 * latency_ns_, now_ns))
+    blocked_ = Blocked::flow_replies;
 }
 
 void RemoteLiveness::on_opened(const std::string& deliver_subject, int64_t heartbeat_ns,
@@ -51,7 +94,8 @@ void RemoteLiveness::on_opened(const std::string& deliver_subject, int64_t heart
   latency_ns_ = now_ns - asked_ns;
   heard_ns_ = now_ns;
   check_at_ns_ = now_ns + kLivenessSecondNs;
-  deliveries_ = wire_.deliveries();
+  deliveries_at_open_ = deliveries_ = wire_.deliveries();
+  stalled_on_.clear();
   was_down_ = false;
   auto watch = std::make_shared<Watch>(deliver_subject);
   wire_.watch_links(api_subject_, watch);
@@ -67,8 +111,14 @@ RemoteLiveness::Loss RemoteLiveness::check(int64_t now_ns) {
     heard_ns_ = now_ns;
   if (was_down_ && !is_down) return Loss::link_replaced;
   if (oversized_bytes() != 0 && !wire_.has_arrivals()) return Loss::oversized;
-  if (!is_over(heard_ns_, 2 * heartbeat_ns_ + ((3 * kLivenessSecondNs) << doublings_), now_ns))
+  if (!is_over(deadline_, heard_ns_, 2 * heartbeat_ns_ + ((3 * kLivenessSecondNs) << doublings_),
+               now_ns))
     return Loss::none;
+  // Deliveries that were merely slow would have delayed the reply that opened the next consumer.
+  if (!is_down && deliveries_ == deliveries_at_open_ && latency_ns_ < 2 * kLivenessSecondNs)
+    count_failure(Blocked::deliveries, 2);
+  else
+    failing_ = Blocked::nothing;
   doublings_ = is_down ? 0 : std::min(doublings_ + 1, kMaxSilenceDoublings);
   return is_down ? Loss::link_down : Loss::silent;
 }

@@ -226,12 +226,14 @@ bool RemoteOrigin::tend(const std::function<void(const Opened&)>& opened,
     hear(opened, anew);
     if (state_ == State::asked && liveness_.is_reply_late(asked_ns_, now)) {
       state_ = State::closed;
+      if (verifying_ != Verifying::asked && !looks_) liveness_.on_no_reply();
       if (verifying_ == Verifying::asked) verifying_ = Verifying::unanswered;
       kept_ = std::exchange(looks_, false) ? Kept::no_answer : Kept::unknown;
     }
   }
   if (awaits_max_payload_ && liveness_.oversized_bytes() == 0) try_at_ns_ = 0;
   if (state_ == State::closed && now >= try_at_ns_) ask();
+  report_blocked();
   return state_ == State::open;
 }
 
@@ -376,6 +378,7 @@ void RemoteOrigin::ask() {
   }
   kept_ = Kept::unknown;
   verifying_ = Verifying::due;  // the link is down, which may be why no answer came
+  liveness_.on_no_responders(may_be_offline());
   if (std::exchange(said_, subject) != subject)
     log(Settings::Say::info,
         "waits for its origin '" + source_.name + "': no responders on " + subject_of({">"}));
@@ -390,6 +393,7 @@ void RemoteOrigin::hear(const std::function<void(const Opened&)>& opened,
   json.read(reply, JsonShape<Reply>{"JSApiConsumerCreateResponse", Reply::kFields});
   if (verifying_ == Verifying::asked) return verify_name(reply, read_api_error(answer->body));
   if (std::exchange(looks_, false)) return looked(reply, anew);
+  liveness_.on_reply();
   if (const auto error = read_api_error(answer->body)) return refuse(*error, anew);
   if (!json.fault().empty() || !reply.config)
     return refuse(api_error(JsErr::invalid_json, "the origin's reply is not valid consumer info"),
@@ -444,6 +448,7 @@ void RemoteOrigin::hear(const std::function<void(const Opened&)>& opened,
   liveness_.on_opened(deliver, reply.config->heartbeat_ns, asked_ns_, world_.clock.monotonic_ns());
   wire_->listen(deliver, is_queue());
   state_ = State::open;
+  was_opened_ = true;
 }
 
 void RemoteOrigin::refuse(const ApiError& error, const std::function<Start()>& anew) {
@@ -522,17 +527,22 @@ void RemoteOrigin::keep_at_origin(uint64_t seq) {
 }
 
 void RemoteOrigin::read(std::vector<store::StoredMessage>& out, size_t messages, size_t bytes) {
+  const int64_t now = world_.clock.monotonic_ns();
   size_t taken = 0;
   while (out.size() < messages && taken < bytes) {
     auto arrival = wire_->take();
     if (!arrival) return;
     using Kind = RemoteWire::Arrival::Kind;
+    const bool is_beat = arrival->kind == Kind::heartbeat;
+    const bool is_stalled = is_beat && !arrival->reply.empty();
+    liveness_.on_arrival(is_stalled ? arrival->reply : std::string(), now);
+    report_blocked();
     if (arrival->kind != Kind::message) {
       if (!arrival->reply.empty()) asks_.push_back(std::move(arrival->reply));
-      const bool is_beat = arrival->kind == Kind::heartbeat;
       if (is_beat && arrival->consumer_seq > consumed_) return on_gap();
       if (!is_beat) continue;
-      pending_ = 0;
+      // A consumer that waits for flow control still has the backlog that its last delivery reported.
+      if (!is_stalled || consumed_ == 0) pending_ = 0;
       on_progress(true);
       continue;
     }

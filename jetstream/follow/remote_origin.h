@@ -111,6 +111,9 @@ class RemoteOrigin {
   void ask_for_origin_state();
   void on_gap();
   void on_progress(bool is_heartbeat);
+  bool may_be_offline() const;
+  ApiError describe_blocked() const;
+  void report_blocked();
 
   FollowerWorld& world_;
   const StreamSource source_;
@@ -158,6 +161,9 @@ class RemoteOrigin {
   int gaps_ = 0;                   // since the last progress
   bool awaits_max_payload_ = false;
   std::optional<ApiError> gap_error_;
+  bool was_opened_ = false;
+  RemoteLiveness::Blocked blocked_ = RemoteLiveness::Blocked::nothing;  // as last reported
+  std::optional<ApiError> blocked_error_;
 
   std::mutex mutex_;     // protects the members below
   std::string durable_;  // deleted with the stream; empty: there is none to delete

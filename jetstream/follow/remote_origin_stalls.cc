@@ -1,4 +1,4 @@
-// This part of RemoteOrigin finds out why a copy with a working consumer cannot advance.
+// This part of RemoteOrigin finds out why a copy cannot advance, although its origin reports no error.
 #include <utility>
 
 #include "jetstream/config/stream_config_json.h"
@@ -92,8 +92,47 @@ void RemoteOrigin::on_progress(bool is_heartbeat) {
   if (!is_heartbeat && check_.error() && check_.is_due()) check_.set_behind(false);
 }
 
+// Edges go offline in normal operation, so the absence of a domain that has worked is no fault of the copy.
+bool RemoteOrigin::may_be_offline() const {
+  return (was_opened_ || start_.has_copied) && liveness_.api_subject().starts_with("$JS.");
+}
+
+ApiError RemoteOrigin::describe_blocked() const {
+  using Blocked = RemoteLiveness::Blocked;
+  const std::string remedy = ": check the link's permissions, or the export and import, for ";
+  if (blocked_ == Blocked::flow_replies) {
+    ApiError error = api_error(JsErr::source_flow_control_stalled);
+    error.description += ", because the replies do not reach the origin" + remedy + "$JS.FC.>";
+    return error;
+  }
+  const JsErr code =
+      is_mirror_ ? JsErr::mirror_consumer_setup_failed : JsErr::source_consumer_setup_failed;
+  if (blocked_ == Blocked::deliveries)
+    return api_error(code,
+                     "no deliveries arrive from the origin" + remedy +
+                         (source_.consumer ? source_.consumer->deliver_subject
+                                           : deliver_to_.substr(0, deliver_to_.rfind('.')) + ".*"));
+  ApiError error = api_error(
+      code, blocked_ == Blocked::requests
+                ? "the origin is offline or cannot be reached" + remedy + liveness_.api_subject()
+                : "the origin does not reply" + remedy + liveness_.api_subject() +
+                      ", and the link's permissions for $JSC.R.*");
+  constexpr int kUnavailable = 503;
+  error.code = kUnavailable;  // health gives an unavailable origin time to restart
+  return error;
+}
+
+void RemoteOrigin::report_blocked() {
+  if (std::exchange(blocked_, liveness_.blocked()) == liveness_.blocked()) return;
+  if (blocked_ == RemoteLiveness::Blocked::nothing) return blocked_error_.reset();
+  ApiError error = describe_blocked();
+  log(Settings::Say::warning, "cannot copy '" + source_.name + "': " + error.description);
+  blocked_error_ = std::move(error);
+}
+
 const std::optional<ApiError>& RemoteOrigin::error() const {
   if (error_) return error_;
+  if (blocked_error_) return blocked_error_;
   return gap_error_ ? gap_error_ : check_.error();
 }
 

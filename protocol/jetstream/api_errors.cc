@@ -236,6 +236,7 @@ constexpr Row kRows[] = {
     {JsErr::consumer_identity_mismatch, 400,
      "consumer's stream identity does not match: {identity}"},
     {JsErr::source_header_not_allowed, 400, "message stream source header is not allowed"},
+    {JsErr::source_flow_control_stalled, 500, "stream source consumer stalled on flow control"},
 };
 
 static_assert(std::ranges::is_sorted(kRows, {}, &Row::err));

@@ -96,6 +96,7 @@ enum class JsErr : uint16_t {
   source_consumer_invalid = 10215,
   source_consumer_duplicate = 10216,
   source_consumer_requires_fc = 10217,
+  source_flow_control_stalled = 10228,
 
   // Publishing.
   message_too_large = 10054,

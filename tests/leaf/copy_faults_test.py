@@ -75,6 +75,26 @@ def test_a_long_heartbeat_interval():
         equal(edge.line.count(b"CONSUMER.RESET.S"), 1)
 
 
+def test_a_slow_link_delays_flow_control_without_an_alarm() -> None:
+    """The reply waits behind an upload, while the heartbeats that ask for it arrive. They measure the time."""
+    with Fleet() as fleet:
+        edge, office = fleet.add("van", rate=2000), fleet.office
+        add_stream(office, "S", retention="workqueue")
+        add_copy(edge.client, "M", "mirror", "S")
+        wait_until(lambda: edge.line.count(b"Idle Heartbeat") > 0)
+        reader = NatsClient(fleet.hubs[0].port())
+        reader.subscribe("upload")
+        meet(reader, edge.client)
+        edge.client.publish("upload", bytes(500_000))
+        edge.client.flush()
+        payloads = store_random(office, "S", [10] * 5)
+        wait_until(lambda: edge.line.count(b"Nats-Consumer-Stalled") >= 16)
+        edge.line.set_rate(0)
+        await_payloads(edge.client, "M", payloads)
+        await_stream(office, "S", messages=0)
+        check("cannot copy" not in edge.server.read_log(), edge.server.read_log())
+
+
 def test_a_recreated_origin():
     for hub in (PIPIT, genuine_server()):
         with Fleet(hub) as fleet:

@@ -80,6 +80,8 @@ if get_option('jetstream')
       timeout: 120)
   endif
   if not sanitized
+    test('missing permissions and imports', python, args: [files('missing_rules_test.py'), short_minutes],
+      env: python_env, suite: 'genuine', protocol: 'tap', timeout: 400)
     test('outbox on a simulated disk', python, args: [files('outbox_power_test.py'), pipit],
       env: python_env + {'SEED': '1'}, depends: [disk_journal, power_cut], suite: 'genuine', protocol: 'tap', timeout: 400)
   endif

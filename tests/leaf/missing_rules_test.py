@@ -1,0 +1,186 @@
+#!/usr/bin/env python3
+"""Removes in turn each permission and import that LEAF_NODES lists for mirrors, sources and outboxes, and sends 10 MB.
+Either everything arrives, or health names the rule, and everything arrives once the rule is added.
+
+    missing_rules_test.py PIPIT [TEXT]     PIPIT: pipit_short_minutes, or some warnings take a minute; TEXT selects cases
+"""
+
+import contextlib
+import functools
+import json
+import sys
+from collections.abc import Callable, Iterator
+from typing import NamedTuple
+
+from tests.leaf.external_test import JETSTREAM, JETSTREAM_HUB
+from tests.leaf.fleet import add_stream, await_count, copy_error, copy_state, store_random
+from tests.leaf.joined import BY_THE_LINE, PIPIT, await_links, leaf_port, spoke_config
+from tests.leaf.outbox_test import OUTBOX, READY, reload, wait_empty
+from tests.support.jetstream_client import await_stream
+from tests.support.line import Line
+from tests.support.nats_client import NatsClient
+from tests.support.server_process import ServerProcess, Skipped, check, equal, genuine_server, tap, wait_until
+
+
+class Rule(NamedTuple):
+    kind: str  # "publish" or "subscribe", as seen by the copy or outbox; or the kind of an import
+    subject: str
+    stalls: tuple[str, ...] = ()  # the streams that cannot advance without it
+    cause: str = ""  # a part of the warning
+
+
+SIZES = [100_000] * 100
+COPIES = ("MIRROR", "SOURCE")
+FLOW = "$JS.FC.>"
+COPY_PERMISSIONS = [
+    Rule("publish", "$JS.DOMAIN.API.CONSUMER.CREATE.S", ("MIRROR",), ".API.CONSUMER.CREATE.S"),
+    Rule("publish", "$JS.DOMAIN.API.CONSUMER.CREATE.S.>", ("SOURCE",), ".API.CONSUMER.CREATE.S."),
+    Rule("subscribe", "$JSC.R.*", COPIES, "$JSC.R.*"),
+    Rule("subscribe", "$JS.M.*", ("MIRROR",), "$JS.M.*"),
+    Rule("subscribe", "$JS.S.*", ("SOURCE",), "$JS.S.*"),
+    Rule("publish", FLOW, COPIES, FLOW),
+    Rule("publish", "$JS.DOMAIN.API.STREAM.INFO.S"),
+    Rule("publish", "$JS.DOMAIN.API.CONSUMER.INFO.S.*"),
+    Rule("publish", "$JS.DOMAIN.API.CONSUMER.DELETE.S.*"),
+]
+COPY_IMPORTS = [
+    Rule("service", "$JS.API.CONSUMER.>", COPIES, "JS.A.CONSUMER.CREATE.S"),
+    Rule("stream", "to.b.>", COPIES, "for to.b."),
+    Rule("service", FLOW, COPIES, FLOW),
+    Rule("service", "$JS.API.STREAM.INFO.S"),
+]
+OUTBOX_PERMISSIONS = [
+    Rule("publish", "telemetry.>", ("OUTBOX",), "does not allow publishing to telemetry.a"),
+    Rule("subscribe", "_INBOX.>", ("OUTBOX",), "_INBOX.>"),
+    Rule("publish", "$JS.hub.API.STREAM.LIST"),
+    Rule("publish", "$JS.hub.API.STREAM.MSG.GET.*"),
+]
+OUTBOX_IMPORTS = [Rule("service", "telemetry.>", ("OUTBOX",), "no stream for the subject telemetry.a")]
+OTHER = {"user": "other", "pass": "other"}
+
+
+def permitting_hub(rules: list[Rule], missing: Rule | None, origin: str = "hub") -> str:
+    """`origin` is the domain of the copied stream. An empty list would allow everything, so each has a spare subject."""
+    lists = [["spare"] + [each.subject for each in rules if each.kind == kind and each != missing]
+             for kind in ("publish", "subscribe")]
+    publish, subscribe = lists if origin == "hub" else lists[::-1]
+    permissions = json.dumps({"publish": publish, "subscribe": subscribe}).replace("DOMAIN", origin)
+    user = f"{{ user: edge, password: edge, permissions: {permissions} }}"
+    return JETSTREAM_HUB.replace("password: app }", "password: app }, " + user)
+
+
+def importing_hub(rules: list[Rule], missing: Rule | None) -> str:
+    """The account APP imports from OTHER."""
+    exports = [{each.kind: each.subject} for each in rules]
+    imports = [{each.kind: {"account": "OTHER", "subject": each.subject}, "to": each.subject.replace("$JS.API", "JS.A")}
+               for each in rules if each != missing]
+    hub = JETSTREAM_HUB.replace("password: app }", "password: app }, { user: edge, password: edge }")
+    hub = hub.replace("OTHER {", f"OTHER {{ jetstream: enabled, exports: {json.dumps(exports)},")
+    return hub.replace("APP {", f"APP {{ imports: {json.dumps(imports)},")
+
+
+@contextlib.contextmanager
+def linked(
+    binary: str, hub_without: Callable[[Rule | None], str], missing: Rule, outbox: str = ""
+) -> Iterator[tuple[ServerProcess, ServerProcess, Callable[[], None]]]:
+    """Yields the hub, the edge, and a function that adds the missing rule."""
+    if not binary:
+        raise Skipped("there is no nats-server")
+    with ServerProcess(binary, config=hub_without(missing)) as hub, Line(leaf_port(hub.ready())) as line:
+        config = spoke_config(line.port, outbox + BY_THE_LINE + ", compression: off").replace("app:app", "edge:edge")
+
+        def add_rule() -> None:
+            # nats-server cannot reload the permissions of a link.
+            hub.stop()
+            hub.config.write_text(hub_without(None).replace("@DIR@", str(hub.folder)))
+            hub.launch()
+            line.target = leaf_port(hub.ready())
+
+        with ServerProcess(PIPIT, config=config + JETSTREAM.replace("DOMAIN", "edge")) as edge:
+            await_links(edge)
+            yield hub, edge, add_rule
+
+
+def warnings(server: ServerProcess, stream: str) -> str:
+    return "".join(str(each) for each in server.json("/overviewz")["reasons"] if each.get("stream") == stream)
+
+
+def check_copies(
+    origin: NatsClient, server: ServerProcess, external: dict[str, str], missing: Rule, add_rule: Callable[[], None]
+) -> None:
+    add_stream(origin, "S")
+    store_random(origin, "S", SIZES)
+    client = NatsClient(server.ready().port())
+    add_stream(client, "MIRROR", mirror={"name": "S", "external": external})
+    add_stream(client, "SOURCE", sources=[{"name": "S", "external": external, "filter_subject": "S"}])
+    for copy in COPIES:
+        if copy not in missing.stalls:
+            await_count(client, copy, len(SIZES))
+            continue
+        wait_until(lambda copy=copy: missing.cause in warnings(server, copy))
+        check(missing.cause in server.wait_log(f"WRN.*'{copy}' cannot copy.*\n")[0])
+        state = copy_state(client, copy)
+        check(missing.cause in state["error"]["description"], state)
+        if missing.subject == FLOW:
+            equal(state["error"]["err_code"], 10228)
+            check(state["lag"] > 0, state)
+            await_stream(client, copy, messages=len(SIZES) - state["lag"])
+    if missing.stalls:
+        add_rule()
+        client = NatsClient(server.port())
+    for copy in COPIES:
+        await_stream(client, copy, messages=len(SIZES))
+        wait_until(lambda copy=copy: not copy_error(client, copy) and not warnings(server, copy))
+
+
+def copies_at_the_edge(binary: str, missing: Rule) -> None:
+    with linked(binary, functools.partial(permitting_hub, COPY_PERMISSIONS), missing) as (hub, edge, add_rule):
+        check_copies(NatsClient(hub.port()), edge, {"api": "$JS.hub.API"}, missing, add_rule)
+
+
+def copies_at_the_hub(binary: str, missing: Rule) -> None:
+    hub_without = functools.partial(permitting_hub, COPY_PERMISSIONS, origin="edge")
+    with linked(binary, hub_without, missing) as (hub, edge, add_rule):
+        check_copies(NatsClient(edge.ready().port()), hub, {"api": "$JS.edge.API"}, missing, add_rule)
+
+
+def copies_from_another_account(binary: str, missing: Rule) -> None:
+    with ServerProcess(binary, config=importing_hub(COPY_IMPORTS, missing)) as server:
+        check_copies(NatsClient(server.ready().port(), **OTHER), server, {"api": "JS.A", "deliver": "to.b"}, missing,
+                     lambda: reload(server, importing_hub(COPY_IMPORTS, None)))
+
+
+def outbox(binary: str, missing: Rule) -> None:
+    if missing in OUTBOX_IMPORTS:
+        hub_without, login = functools.partial(importing_hub, OUTBOX_IMPORTS), OTHER
+    else:
+        hub_without, login = functools.partial(permitting_hub, OUTBOX_PERMISSIONS), {}
+    with linked(binary, hub_without, missing, OUTBOX) as (hub, edge, add_rule):
+        add_stream(NatsClient(hub.port(), **login), "T", subjects=["telemetry.>"])
+        edge.wait_log(READY)
+        client = NatsClient(edge.port())
+        store_random(client, "telemetry.a", SIZES)
+        if missing.stalls:
+            wait_until(lambda: missing.cause in warnings(edge, "OUTBOX"))
+            add_rule()
+        wait_empty(client)
+        await_stream(NatsClient(hub.port(), **login), "T", messages=len(SIZES))
+        wait_until(lambda: not warnings(edge, "OUTBOX"))
+
+
+def table() -> Iterator[tuple[str, Callable[[], None]]]:
+    hubs = {"Pipit": PIPIT, "nats-server": genuine_server()}
+    for case, names, rules in (
+        (copies_at_the_edge, hubs, COPY_PERMISSIONS),
+        (copies_at_the_hub, ["Pipit"], COPY_PERMISSIONS),
+        (copies_from_another_account, ["Pipit"], COPY_IMPORTS),
+        (outbox, hubs, OUTBOX_PERMISSIONS + OUTBOX_IMPORTS),
+    ):
+        for name in names:
+            for rule in rules:
+                title = f"{case.__name__.replace('_', ' ')}, {name}, without {rule.kind} {rule.subject}"
+                yield title, functools.partial(case, hubs[name], rule)
+
+
+if __name__ == "__main__":
+    tap([case for case in table() if "".join(sys.argv[2:]) in case[0]], at_once=12)
