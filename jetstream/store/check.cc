@@ -24,6 +24,27 @@ namespace {
 constexpr size_t kCacheBytes = 1u << 20;
 constexpr const char* kDamagedIndex = "the index is damaged";
 
+bool matches_or_is_zero(Bytes found, Bytes wanted) {
+  return std::equal(found.begin(), found.end(), wanted.begin(),
+                    [](std::byte is, std::byte due) { return is == due || is == std::byte{0}; });
+}
+
+// Whether `found` may begin another index of the segment than `wanted`: one from before an erasure or further appends, or in an
+// older format. Its contents then cannot be compared.
+bool may_be_earlier_index(Bytes found, Bytes wanted, const Segment& segment) {
+  if (found.size() < sizeof(IndexHeader) ||
+      std::ranges::equal(found.first(sizeof(IndexHeader)), wanted.first(sizeof(IndexHeader))))
+    return false;
+  constexpr size_t kChecksumAt = kIndexBlock - sizeof(uint64_t);
+  if (found.size() >= kIndexBlock &&
+      get<uint64_t>(found.data() + kChecksumAt) == get<uint64_t>(wanted.data() + kChecksumAt))
+    return false;
+  const auto header = get<IndexHeader>(found.data());
+  return matches_or_is_zero(found.first(sizeof header.magic), wanted) &&
+         header.version <= kIndexVersion &&
+         header.data_end <= std::max<uint64_t>(segment.end, segment.capacity);
+}
+
 class Checker {
  public:
   Checker(Vfs& vfs, bool repair, const MakeDefinition& make)
@@ -217,13 +238,9 @@ class Checker {
     if (!file) return file.take_error();
     const Bytes found = file.value().at(0, rebuilt.size()), wanted = bytes_of(rebuilt);
     PIPIT_TRY(file.value().status());
-    // After an erasure the records yield another index, which proves nothing. A compacted segment is always compared, because its
-    // index may hold the only copy of deleted messages' ids.
-    if (!segment.sorted && found.size() >= sizeof(IndexHeader) &&
-        !std::ranges::equal(found.first(sizeof(IndexHeader)), wanted.first(sizeof(IndexHeader))))
-      return true;
-    return std::equal(found.begin(), found.end(), wanted.begin(),
-                      [](std::byte is, std::byte due) { return is == due || is == std::byte{0}; });
+    // A compacted segment is always compared, because its index may hold the only copy of deleted messages' ids.
+    return (!segment.sorted && may_be_earlier_index(found, wanted, segment)) ||
+           matches_or_is_zero(found, wanted);
   }
 
   Result<void> report_index(const Segment& segment) {
@@ -238,6 +255,10 @@ class Checker {
                                   "full disk; the server rebuilds it")
                            : tell(Finding::Kind::repairable, name,
                                   exists ? kDamagedIndex : "the index is missing");
+    // Such an index was synced if it had these ids, but nothing else records whether it had any.
+    if (segment.sorted && is_unfinished.value())
+      finding.text +=
+          ". With any other cause, duplicate detection may have lost the ids of deleted messages";
     if (!repair_) return {};
     PIPIT_TRY(SegmentFiles::write_index(vfs_, segment, scanned_, true));
     PIPIT_TRY(vfs_.sync_names());

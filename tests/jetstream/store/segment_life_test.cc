@@ -199,6 +199,22 @@ TEST_CASE_FIXTURE(Segments, "a repair rebuilds an index, wherever it is cut") {
   }
 }
 
+TEST_CASE_FIXTURE(Segments, "a check reports a wrong index header as damage") {
+  make({});
+  REQUIRE(append("s.a").ok());
+  REQUIRE(store->close().ok());
+  store.reset();
+  const std::string name = SegmentFiles::index_name(1), whole = vfs.bytes(name);
+  for (size_t at = 0; at < sizeof(IndexHeader); ++at) {
+    INFO(at);
+    vfs.bytes(name) = whole;
+    vfs.bytes(name)[at] = whole[at] == 'x' ? 'y' : 'x';
+    CHECK_FALSE(check(vfs, false).value().sound());
+  }
+  vfs.bytes(name).assign(whole.size(), 'x');
+  CHECK_FALSE(check(vfs, false).value().sound());
+}
+
 TEST_CASE_FIXTURE(Segments, "a check accepts holes in an index, but no wrong bytes") {
   constexpr size_t kSector = 512;
   bool compacts = false, compresses = false;
@@ -226,7 +242,10 @@ TEST_CASE_FIXTURE(Segments, "a check accepts holes in an index, but no wrong byt
     vfs.bytes(*name) = whole;
   }
   REQUIRE(vfs.remove(*name).ok());
-  CHECK(check(vfs, false).value().sound());
+  const CheckReport report = check(vfs, false).value();
+  CHECK(report.sound());
+  REQUIRE_FALSE(report.findings.empty());
+  CHECK(report.findings.front().text.ends_with("ids of deleted messages") == compacts);
 }
 
 TEST_CASE("similar messages of up to 8 KiB share blocks") {
