@@ -63,9 +63,11 @@ test("a connected page learns of each gap in its room, even before the first mes
 test("what a stream has removed before an empty room was loaded is no gap", async (t) => {
   const { world, tab, burst } = await start(t, "max_msgs: 2, allow_atomic: true");
   await burst("chat.other", "wxyz");
-  await tab.run(() => Promise.all([{}, { after: 0 }, { since: 1 }].map((options) => new Promise((onLoaded) => {
+  const since = Date.now() + 1;
+  await eventually(() => Date.now() > since);
+  await tab.run((time) => Promise.all([{}, { after: 0 }, { since: time }].map((options) => new Promise((onLoaded) => {
     visitor.pipit.follow("chat.lobby", { ...options, onLoaded, onMessage: ({ gap }) => visitor.gaps.push(gap) });
-  }))));
+  }))), since);
   await world.ask("chat.lobby", "first");
   await tab.until(() => visitor.gaps.length === 3);
   deepEqual(await tab.run(() => visitor.gaps), [false, false, false]);
@@ -87,6 +89,17 @@ test("a feed reports what the stream has removed since its start time", async (t
     visitor.pipit.follow(subject, { ...options, onMessage: ({ gap }) => resolve(gap) });
   }), ...values);
   deepEqual([await firstGap("chat.a", { since: 1 }), await firstGap("chat.a", { after: 0 }), await firstGap("chat.a", {})], [true, false, false]);
+});
+
+test("a feed reports once that all messages since its start time were removed", async (t) => {
+  const { world, tab } = await start(t, "max_msgs: 2");
+  for (const room of ["lobby", "other", "other"]) await world.ask(`chat.${room}`, "old");
+  await tab.run(() => new Promise((onLoaded) => {
+    visitor.pipit.follow("chat.lobby", { since: 1, onLoaded, onMessage: ({ gap }) => visitor.gaps.push(gap) });
+  }));
+  for (const text of ["first", "second"]) await world.ask("chat.lobby", text);
+  await tab.until(() => visitor.gaps.length === 2);
+  deepEqual(await tab.run(() => visitor.gaps), [true, false]);
 });
 
 const kFates = { replaced: ["lobby"], removed: ["other"], "stored and removed": ["lobby", "other"] };

@@ -29,7 +29,7 @@ export class History {
   #since;  // Unix milliseconds; the first message or marker turns it into a position
   #end = 0;  // the last stored sequence when the load began; Infinity: the server has not told it yet
   #expected = 0;  // the first sequence that a load has found and the feed should deliver; 0: none
-  /** @type {number | undefined} */ #searched;  // with #since: the stream's last sequence when the load began
+  #hasPendingGap = false;  // the marker had a gap after #since, which the first message reports
   /** @type {boolean | undefined} */ #serverMarks;  // undefined: no request has succeeded in this session
   /** @type {number | undefined} */ #behindAt;  // when `onBehind` is due
   #isLoaded = false;
@@ -146,7 +146,6 @@ export class History {
     this.#serverMarks = batch.marks;
     if (startsAtTime) {
       if (Number(newest?.time) >= Number(this.#since)) this.#expected ||= this.#end;
-      if (!batch.partial) this.#searched ??= batch.through;
       return;
     }
     if (!this.#position) this.more = after === undefined ? batch.more : after > 0 && newest !== undefined;
@@ -202,8 +201,8 @@ export class History {
   #forget() {
     ++this.#turn;
     this.#unsubscribe?.();
-    this.#position = this.#unsubscribe = this.#behindAt = this.#searched = undefined;
-    this.more = this.#isLoaded = false;
+    this.#position = this.#unsubscribe = this.#behindAt = undefined;
+    this.more = this.#isLoaded = this.#hasPendingGap = false;
     this.#end = this.#expected = 0;
   }
 
@@ -252,13 +251,14 @@ export class History {
     } else if (isMark && this.#since !== undefined) {
       Object.assign(position, { newest: previous, time: this.#since });
       this.more = previous > 0;
+      this.#hasPendingGap = header("Pipit-Gap") === "removed";
     }
     const hasMissed = position.newest === 0 && this.#expected > 0 && (isMark || seq > this.#expected);
     if (isMark) {
       if (hasMissed) return this.#reportLoaded();  // the first message reports the gap
       // The first message of an empty room would repeat the marker's gap, even if that precedes this feed.
-      const skipsOldGap = position.newest === 0 && header("Pipit-Gap") === "removed";
-      position.newest ||= skipsOldGap ? Math.min(seq, this.#searched ?? seq) : seq;
+      const skipsOldGap = position.newest === 0 && !this.#hasPendingGap && header("Pipit-Gap") === "removed";
+      position.newest ||= seq;
       if (skipsOldGap) this.#subscribe(session);
       return this.#reportLoaded();
     }
@@ -266,7 +266,8 @@ export class History {
     if (!position.oldest) this.more = previous > 0;
     // A feed that asks for no sequence or time, and begins with the oldest stored message, has missed nothing.
     const mayHaveMissed = position.newest > 0 || previous > 0 || this.#since !== undefined || this.#isLoaded;
-    const gap = hasMissed || (mayHaveMissed && header("Pipit-Gap") === "removed");
+    const gap = hasMissed || this.#hasPendingGap || (mayHaveMissed && header("Pipit-Gap") === "removed");
+    this.#hasPendingGap = false;
     this.#deliver(position, Object.assign(messageOf(raw), { seq, time: new Date(header("Nats-Time-Stamp")), gap }));
     if (!this.#isLoaded && position === this.#position && seq >= this.#end) this.#passedEnd();
   }
