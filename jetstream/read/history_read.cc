@@ -138,8 +138,10 @@ class HistoryRead::Work {
     if (after >= last) return {};
     const auto is_complete = snapshot_->has_all({after + 1, last});
     if (!is_complete) return is_complete.error();
+    // A request for one message must not wait for a copy's origin.
+    const bool may_wait = !query_.backwards || query_.count > 1;
     if (!is_complete.value())
-      batch_.gaps[range] = follows_kept ? HistoryGap::undecided : HistoryGap::possible;
+      batch_.gaps[range] = follows_kept && may_wait ? HistoryGap::undecided : HistoryGap::possible;
     return {};
   }
 
@@ -150,8 +152,7 @@ class HistoryRead::Work {
     next_range_ = 1;
     end_range_ = query_.backwards ? batch_.messages.size() : batch_.gaps.size();
     if (query_.backwards) {
-      // The next page ends before this range. A request for one message must not wait for a copy's origin.
-      if (batch_.previous != 0 && (query_.count > 1 || !follows_kept_message(0))) next_range_ = 0;
+      if (batch_.previous != 0) next_range_ = 0;  // the next page ends before this range
       return {};
     }
     PIPIT_TRY(examine(0));

@@ -203,9 +203,29 @@ def test_without_its_hub_a_front_reports_what_it_cannot_decide() -> None:
         front.restart()
         page = following(front, "AFTER.1")
         equal([each.get("gap") for each in older(front.backend())["messages"]], [None, True])
+        (newest,) = json.loads(front.backend().request("$PIPIT.BEFORE.6.1.chat.a").data)["messages"]
+        equal((newest["seq"], newest.get("gap")), (5, True))
         equal(take(page), [Stored("a", 5, 1, "removed")])
         front.line.heal()
         wait_until(lambda: take(following(front, "AFTER.1")) == [Stored("a", 5, 1)])
+
+
+def test_a_front_that_may_not_delete_consumers_makes_no_queries() -> None:
+    rights = hub_with_rights().replace("CONSUMER.*.CHAT.*", "CONSUMER.CREATE.CHAT.*")
+    with Site(BINARY, PIPIT, streams={}, minute_s=60, hub_config=rights) as site:
+        site.create_stream("CHAT", subjects=["chat.*"], max_msgs_per_subject=2, storage="memory")
+        front = small_front(site)
+        page = following(front, "AFTER.0")
+        store(site.backend, "chat.a", 1)
+        equal(take(page), [Stored("1", 1, 0)])
+        front.line.cut()
+        for seq, room in enumerate("bbba", 2):
+            store(site.backend, f"chat.{room}", seq)
+        hold_back_copy(site)
+        front.line.heal()
+        equal(take(page)[0].seq, 5)
+        filters = [each["config"].get("filter_subject") for each in site.api("CONSUMER.LIST.CHAT")["consumers"] or []]
+        check("chat.a" not in filters, filters)
 
 
 if __name__ == "__main__":

@@ -89,9 +89,12 @@ std::optional<SubjectQuery> Origins::take_query(const Account& account, const st
   const std::lock_guard lock(mutex_);
   const auto found = entries_.find({&account, stream});
   if (found == entries_.end()) return std::nullopt;
+  // Skips the queries whose readers have given up. Waiting readers keep `asked_ns` recent.
+  const int64_t abandoned_ns = found->second.state.asked_ns - kHubPatienceNs;
   std::pair<const std::string, Subject>* oldest = nullptr;
   for (auto& each : found->second.subjects)
     if (!each.second.is_taken && each.second.wanted_seq > after_seq &&
+        each.second.wanted_ns > abandoned_ns &&
         (oldest == nullptr || each.second.wanted_ns < oldest->second.wanted_ns))
       oldest = &each;
   if (oldest == nullptr) return std::nullopt;

@@ -243,7 +243,9 @@ void StreamCopy::set_origin_state(const OriginInfo& origin, int64_t asked_ns, ui
   // An empty copy may replace another one, whose answers do not apply to it.
   origin_.takes_queries = removes_by_subject(origin.config) && copied_seq > 0 &&
                           origin.has_leader && !origin.has_stale_replica &&
-                          denied_for_scans_.empty();
+                          denied_for_scans_.empty() &&
+                          // Otherwise each query would leave its consumer at the hub for a minute.
+                          front_.denied_right({"CONSUMER.DELETE." + name_ + ".*"}, {}).empty();
   // The hub's other clients need the consumers that its limit allows.
   max_queries_ = origin.config.max_consumers > 0 ? 1 : kMaxSubjectQueries;
   origins_.set(front_.account(), name_, origin_);
