@@ -27,6 +27,9 @@ void finish_publishes(Homes& homes, const std::vector<SetupRef>& streams, JsCloc
   on_shards([&streams](Shard& shard) {
     for (const SetupRef& setup : streams)
       if (Stream* const stream = shard.find(setup->name())) stream->stop_listening();
+    return true;
+  });
+  on_shards([](Shard& shard) {
     if (shard.defers()) return false;
     shard.begin_last_replies();
     return true;

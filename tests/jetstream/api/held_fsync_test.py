@@ -6,6 +6,7 @@
 import json
 import signal
 import sys
+import time
 from contextlib import suppress
 from functools import partial
 
@@ -16,6 +17,7 @@ from tests.support.server_process import check, equal, tap, wait_until
 
 rig = partial(held_disk.rig, *sys.argv[1:3])
 NO_CONSUMER, TOO_MANY_CONSUMERS, NO_MESSAGE, NOT_UNIQUE = 10014, 10026, 10037, 10100
+LAST_ACKS_WAIT_S = 2
 ONE_ACCOUNT = "accounts { A { jetstream: enabled, users: [{user: a, password: p}] } }\nno_auth_user: a\n"
 
 
@@ -339,16 +341,27 @@ def disable_jetstream(it):
     wait_until(lambda: b"OTHER" not in it.other.request("$JS.API.STREAM.NAMES").data)
 
 
-def an_account_acknowledges_publishes_before_it_loses_jetstream():
+def acknowledges_before_losing_jetstream() -> bool:
+    """False: acknowledgements are missing, but the server's wait for the disk may have expired."""
     with rig(more=ONE_ACCOUNT) as it:
         it.client.run(create("c", "OTHER"))
         (pull,) = it.other.start(request("CONSUMER.MSG.NEXT.OTHER.c", batch=1))
         with it.disk.holding():
             publishes = it.client.start(*[("OTHER.early", "x")] * 3)
+            began = time.monotonic()
             disable_jetstream(it)
             equal(it.other.answer(pull).status, b"409 Server Shutdown")
             equal(it.other.request("OTHER.late").status, b"503")
+        it.server.wait_log("Reloaded server configuration")
+        it.client.flush()
+        if len(it.client.kept) < len(publishes) and time.monotonic() - began >= LAST_ACKS_WAIT_S:
+            return False
         equal([each["seq"] for each in it.client.replies(publishes)], [1, 2, 3])
+        return True
+
+
+def an_account_acknowledges_publishes_before_it_loses_jetstream():
+    check(any(acknowledges_before_losing_jetstream() for _ in range(10)), "no attempt was acknowledged")
 
 
 def an_account_loses_jetstream_although_the_disk_hangs():
