@@ -124,6 +124,8 @@ def test_the_stream_moves_to_an_import() -> None:
             store(here, 5, 50)
             wait_empty(here)
             equal([numbers(other, "moved"), state(near)["repeated"]], [list(range(5, 55)), 0])
+            cut(near, line)
+            line.heal()
             here.request("telemetry.a", b"1" * 2000)
             wait_until(lambda: state(near)["refused"] == 1)
 

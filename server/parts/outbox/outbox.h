@@ -90,6 +90,7 @@ class Outbox final : public LinkOutbox, public std::enable_shared_from_this<Outb
   static constexpr size_t kMostMessages = 8192, kMostBytes = 16u << 20;
   static constexpr size_t kMinInFlight = 64u << 10;
   static constexpr std::chrono::milliseconds kTimeout{10'000};
+  // Not for a hub whose API merely hangs: a restarted outbox has no list, and would trust other edges.
   static constexpr const char* kRestartAdvice =
       ". The outbox ignores replies from a stream that the hub has not listed. If the hub's stream "
       "has moved to another account or server, restart this edge";
@@ -239,7 +240,7 @@ class Outbox final : public LinkOutbox, public std::enable_shared_from_this<Outb
   bool is_deaf_ = false;              // the hub's permissions block its replies
   bool pumps_soon_ = false;
   bool answers_come_ = false;                // the hub has stored the last message
-  bool has_ignored_reply_ = false;           // since the last stored message
+  bool has_ignored_reply_ = false;           // on this link, since the last stored message
   std::vector<OutboxMessage> stored_;        // confirmed by the last reply
   size_t max_in_flight_ = 4 * kMinInFlight;  // bytes; rises while the hub answers quickly
   int64_t slower_ns_ = 0;                    // when that was last lowered

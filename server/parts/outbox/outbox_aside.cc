@@ -72,7 +72,7 @@ void Outbox::set_aside(const std::string& subject, Obstacle obstacle, uint64_t s
 }
 
 void Outbox::report_unacknowledged(const std::string& subject) {
-  if (has_ignored_reply_ && lookup_->replies().is_listed(subject))
+  if (has_ignored_reply_ && lookup_->is_api_absent() && lookup_->replies().is_listed(subject))
     return set_fault(
         "the hub's stream does not acknowledge messages on " + subject + kRestartAdvice,
         "NO_STREAM");

@@ -74,7 +74,7 @@ void Outbox::link_up(OutboundLeafLink& link) {
   deadline_ = {};
   lookup_->set_link(link_);
   max_in_flight_ = 4 * kMinInFlight;
-  answers_come_ = false;
+  answers_come_ = has_ignored_reply_ = false;
   wants_list_ = true;
   pump();
 }
@@ -292,7 +292,7 @@ bool Outbox::is_from_hub(const std::string& subject, const Entry* entry,
   if (verdict == Verdict::accepted) return true;
   const bool is_listed = streams_.listed(subject) != nullptr;
   if (verdict == Verdict::redirected ||
-      (lookup_->replies().check_moved(receipt, message.payload) && lookup_->is_api_absent())) {
+      (lookup_->is_api_absent() && lookup_->replies().check_moved(receipt, message.payload))) {
     if (is_listed)
       streams_.suspend_batches(streams_.number_of(subject), home_.now_ns() + kListAgeNs);
     return true;

@@ -58,7 +58,7 @@ void Outbox::on_lookup_failed(const Error& error, int64_t failing_for_ns) {
   }
   if (failing_for_ns > 2 * kNsPerSecond && (status_.fault.empty() || !hub_was_always_silent()))
     set_fault("cannot query which messages the hub has stored: " + error.text +
-              (has_ignored_reply_ ? kRestartAdvice : ""));
+              (has_ignored_reply_ && lookup_->is_api_absent() ? kRestartAdvice : ""));
   pause(kNsPerSecond / 2);
 }
 

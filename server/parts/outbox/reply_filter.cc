@@ -59,6 +59,7 @@ void ReplyFilter::begin_link(const std::string& domain) {
 
 void ReplyFilter::set_list(std::vector<Listed> list) {
   list_ = std::move(list);
+  moved_.clear();
   is_electing_ = false;
   for (auto& [replier, other] : others_) {
     // A slow query may still succeed. An edge that renames its copies must stay known while the hub's stream is stalled.
@@ -126,10 +127,13 @@ ReplyFilter::Verdict ReplyFilter::check(const std::string& subject, uint64_t seq
   return is_target(other) ? Verdict::redirected : Verdict::ignored;
 }
 
-bool ReplyFilter::check_moved(const js::PubAckText& reply, std::string_view text) const {
-  if (link_domain_.empty()) return false;
-  if (!reply.error) return !is_outside_domain(reply, text, link_domain_);
-  return others_.contains({decode_scanned(reply.stream, text), link_domain_});
+bool ReplyFilter::check_moved(const js::PubAckText& reply, std::string_view text) {
+  constexpr size_t kMaxMoved = 1024, kMaxNameBytes = 2048;
+  if (link_domain_.empty() || is_outside_domain(reply, text, link_domain_)) return false;
+  const std::string name = decode_scanned(reply.stream, text);
+  if (reply.error) return moved_.contains(name);
+  if (moved_.size() < kMaxMoved && name.size() <= kMaxNameBytes) moved_.insert(name);
+  return true;
 }
 
 }  // namespace pipit

@@ -14,6 +14,7 @@
 #include <cstdint>
 #include <map>
 #include <optional>
+#include <set>
 #include <string>
 #include <string_view>
 #include <utility>
@@ -68,7 +69,7 @@ class ReplyFilter {
                 std::string_view text);
   // For a reply that check() has not accepted, while the hub's API has no subscriber. Returns true for an acknowledgement with
   // the link's non-empty domain, and for a refusal by a stream that has sent one.
-  bool check_moved(const js::PubAckText& reply, std::string_view text) const;
+  bool check_moved(const js::PubAckText& reply, std::string_view text);
   bool is_listed(std::string_view subject) const { return find(subject) != nullptr; }
 
  private:
@@ -89,6 +90,7 @@ class ReplyFilter {
   std::string link_domain_;
   std::vector<Listed> list_;
   std::map<Replier, Other> others_;
+  std::set<std::string> moved_;  // streams that check_moved() has accepted since set_list()
   bool is_electing_ = false;
 };
 
