@@ -83,8 +83,11 @@ void RemoteLiveness::on_arrival(const std::string& stalled_on, int64_t now_ns) {
     return;
   }
   // Only the newest heartbeat counts, because a slow disk lets old ones queue up here.
-  if (!wire_.has_arrivals() &&
-      is_over(flow_deadline_, stalled_ns_, reply_timeout_ns() + 2 * latency_ns_, now_ns))
+  if (wire_.has_arrivals() || !is_over(flow_deadline_, stalled_ns_, reply_timeout_ns(), now_ns))
+    return;
+  // A reply that has a subscriber may be waiting on a slow link further away, which no probe covers.
+  constexpr int64_t kLongestReplyNs = (5 * kLivenessSecondNs) << kMaxSilenceDoublings;
+  if (now_ns - stalled_ns_ > kLongestReplyNs || !wire_.is_heard(stalled_on_))
     blocked_ = Blocked::flow_replies;
 }
 

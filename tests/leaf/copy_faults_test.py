@@ -95,6 +95,26 @@ def test_a_slow_link_delays_flow_control_without_an_alarm() -> None:
         check("cannot copy" not in edge.server.read_log(), edge.server.read_log())
 
 
+def test_a_slow_second_link_raises_no_alarm() -> None:
+    """The flow control reply waits at the hub, behind a download to the edge that has the origin."""
+    with Fleet() as fleet:
+        desk, van = fleet.add("desk"), fleet.add("van", rate=2000)
+        add_stream(van.client, "S", retention="workqueue")
+        reader = NatsClient(van.server.port())
+        reader.subscribe("download")
+        meet(reader, desk.client)
+        add_copy(desk.client, "M", "mirror", "S", "van")
+        wait_until(lambda: desk.line.count(b"Idle Heartbeat") > 0)
+        fleet.office.publish("download", bytes(500_000))
+        fleet.office.flush()
+        payloads = store_random(van.client, "S", [10] * 5)
+        wait_until(lambda: desk.line.count(b"Nats-Consumer-Stalled") >= 20)
+        van.line.set_rate(0)
+        await_payloads(desk.client, "M", payloads)
+        await_stream(van.client, "S", messages=0)
+        check("cannot copy" not in desk.server.read_log(), desk.server.read_log())
+
+
 def test_a_recreated_origin():
     for hub in (PIPIT, genuine_server()):
         with Fleet(hub) as fleet:
