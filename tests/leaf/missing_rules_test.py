@@ -168,7 +168,18 @@ def outbox(binary: str, missing: Rule) -> None:
         wait_until(lambda: not warnings(edge, "OUTBOX"))
 
 
+def offline_origins_hide_no_other_fault() -> None:
+    with ServerProcess(PIPIT, config=JETSTREAM_HUB) as hub:
+        client = NatsClient(hub.ready().port())
+        offline = [{"name": "S", "external": {"api": f"$JS.van{number}.API"}} for number in range(20)]
+        add_stream(client, "ALL", sources=[*offline, {"name": "TYPO"}])
+        hub.wait_log("the origin is offline", len(offline))
+        wait_until(lambda: warnings(hub, "ALL").count("the origin is offline") == 15)
+        check("stream not found" in warnings(hub, "ALL"))
+
+
 def table() -> Iterator[tuple[str, Callable[[], None]]]:
+    yield "offline origins hide no other fault", offline_origins_hide_no_other_fault
     hubs = {"Pipit": PIPIT, "nats-server": genuine_server()}
     for case, names, rules in (
         (copies_at_the_edge, hubs, COPY_PERMISSIONS),

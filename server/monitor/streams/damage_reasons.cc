@@ -53,12 +53,14 @@ HealthReason reason_of_damage(const js::DamageLog::Entry& damage) {
   return reason;
 }
 
+constexpr int kOriginUnavailable = 503;
+
 // Empty if the mirror or source works. An origin may be missing or unavailable for a minute, as during a restart.
 std::string fault_of_copy(const js::FollowReport& report, int64_t age_ns, int64_t minute_ns) {
-  constexpr int kNotFound = 404, kUnavailable = 503;
+  constexpr int kNotFound = 404;
   if (!report.refusal.empty()) return report.refusal;
   if (!report.error) return {};
-  const bool is_away = report.error->code == kNotFound || report.error->code == kUnavailable;
+  const bool is_away = report.error->code == kNotFound || report.error->code == kOriginUnavailable;
   const int64_t silent_ns = report.active_ns < 0 ? age_ns : report.active_ns;
   return is_away && silent_ns < minute_ns ? std::string() : report.error->description;
 }
@@ -89,6 +91,7 @@ void JetStreamReports::add_fault_reasons(int64_t now_ns, std::vector<HealthReaso
     reasons.push_back(failed_part("Erased messages cannot be overwritten", fault->text));
 
   size_t left = 16;  // caps the warnings, because one hub outage may stall thousands of mirrors
+  std::vector<HealthReason> unavailable;  // listed last, so that offline edges hide no other fault
   for (const js::Manager* const manager : jetstream_.all()) {
     for (const js::SetupRef& stream : manager->catalogue().all()) {
       if (std::string fault = stream->consumers->fault(); !fault.empty())
@@ -109,11 +112,17 @@ void JetStreamReports::add_fault_reasons(int64_t now_ns, std::vector<HealthReaso
         reason.more = "The reason: " + name_text(fault) + ".";
         reason.todo = "Remove the cause. The mirror or source then resumes automatically.";
         reason.show = HealthReason::Show::stream;
+        if (const auto& error = report.progress.error; error && error->code == kOriginUnavailable) {
+          if (unavailable.size() < left) unavailable.push_back(std::move(reason));
+          continue;
+        }
         reasons.push_back(std::move(reason));
         if (--left == 0) return;
       }
     }
   }
+  for (size_t i = 0; i < std::min(left, unavailable.size()); ++i)
+    reasons.push_back(std::move(unavailable[i]));
 }
 
 }  // namespace pipit
