@@ -534,15 +534,16 @@ void RemoteOrigin::read(std::vector<store::StoredMessage>& out, size_t messages,
     if (!arrival) return;
     using Kind = RemoteWire::Arrival::Kind;
     const bool is_beat = arrival->kind == Kind::heartbeat;
-    const bool is_stalled = is_beat && !arrival->reply.empty();
-    liveness_.on_arrival(is_stalled ? arrival->reply : std::string(), now);
+    // Acknowledgements act as flow control too, because their limit pauses the consumer.
+    const std::string awaited = !acks_.empty() ? acks_.front() : is_beat ? arrival->reply : "";
+    liveness_.on_arrival(awaited, now);
     report_blocked();
     if (arrival->kind != Kind::message) {
       if (!arrival->reply.empty()) asks_.push_back(std::move(arrival->reply));
       if (is_beat && arrival->consumer_seq > consumed_) return on_gap();
       if (!is_beat) continue;
       // A consumer that waits for flow control still has the backlog that its last delivery reported.
-      if (!is_stalled || consumed_ == 0) pending_ = 0;
+      if (awaited.empty() || consumed_ == 0) pending_ = 0;
       on_progress(true);
       continue;
     }
@@ -573,7 +574,10 @@ void RemoteOrigin::read(std::vector<store::StoredMessage>& out, size_t messages,
 }
 
 void RemoteOrigin::stored() {
-  for (const std::string& ack : std::exchange(acks_, {})) wire_->send(ack, {});
+  // Acknowledgements without a subscriber are kept, so that read() reports them. Only redeliveries exceed the limit.
+  if (!acks_.empty() && wire_->is_heard(acks_.front()))
+    for (const std::string& ack : std::exchange(acks_, {})) wire_->send(ack, {});
+  if (std::ssize(acks_) > kMostUnacknowledged) acks_.resize(kMostUnacknowledged);
   if (asks_.empty()) return;
   std::string headers;
   proto::append_header(headers, "Nats-Last-Consumer", std::to_string(consumed_));

@@ -93,8 +93,10 @@ void RemoteOrigin::on_progress(bool is_heartbeat) {
 }
 
 // Edges go offline in normal operation, so the absence of a domain that has worked is no fault of the copy.
+// The domain is present if another subject of its API has a subscriber.
 bool RemoteOrigin::may_be_offline() const {
-  return (was_opened_ || start_.has_copied) && liveness_.api_subject().starts_with("$JS.");
+  return (was_opened_ || start_.has_copied) && liveness_.api_subject().starts_with("$JS.") &&
+         !wire_->is_heard(subject_of(api::stream_info(source_.name)));
 }
 
 ApiError RemoteOrigin::describe_blocked() const {
@@ -102,7 +104,8 @@ ApiError RemoteOrigin::describe_blocked() const {
   const std::string remedy = ": check the link's permissions, or the export and import, for ";
   if (blocked_ == Blocked::flow_replies) {
     ApiError error = api_error(JsErr::source_flow_control_stalled);
-    error.description += ", because the replies do not reach the origin" + remedy + "$JS.FC.>";
+    error.description += ", because the replies do not reach the origin" + remedy +
+                         (acks_.empty() ? "$JS.FC.>" : "$JS.ACK.>");
     return error;
   }
   const JsErr code =

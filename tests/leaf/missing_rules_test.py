@@ -8,12 +8,14 @@ Either everything arrives, or health names the rule, and everything arrives once
 import contextlib
 import functools
 import json
+import shutil
+import subprocess
 import sys
 from collections.abc import Callable, Iterator
 from typing import NamedTuple
 
 from tests.leaf.external_test import JETSTREAM, JETSTREAM_HUB
-from tests.leaf.fleet import add_stream, await_count, copy_error, copy_state, store_random
+from tests.leaf.fleet import add_copy, add_stream, await_count, copy_error, copy_state, store_random
 from tests.leaf.joined import BY_THE_LINE, PIPIT, await_links, leaf_port, spoke_config
 from tests.leaf.outbox_test import OUTBOX, READY, reload, wait_empty
 from tests.support.jetstream_client import await_stream
@@ -43,6 +45,9 @@ COPY_PERMISSIONS = [
     Rule("publish", "$JS.DOMAIN.API.CONSUMER.INFO.S.*"),
     Rule("publish", "$JS.DOMAIN.API.CONSUMER.DELETE.S.*"),
 ]
+ACKS = "$JS.ACK.>"
+QUEUE_PERMISSIONS = [*COPY_PERMISSIONS, Rule("publish", ACKS, COPIES, ACKS)]
+JOBS = [1200] * 8400  # more than may be unacknowledged
 COPY_IMPORTS = [
     Rule("service", "$JS.API.CONSUMER.>", COPIES, "JS.A.CONSUMER.CREATE.S"),
     Rule("stream", "to.b.>", COPIES, "for to.b."),
@@ -81,18 +86,18 @@ def importing_hub(rules: list[Rule], missing: Rule | None) -> str:
 
 @contextlib.contextmanager
 def linked(
-    binary: str, hub_without: Callable[[Rule | None], str], missing: Rule, outbox: str = ""
-) -> Iterator[tuple[ServerProcess, ServerProcess, Callable[[], None]]]:
-    """Yields the hub, the edge, and a function that adds the missing rule."""
+    binary: str, hub_without: Callable[[Rule | None], str], missing: Rule | None, outbox: str = ""
+) -> Iterator[tuple[ServerProcess, ServerProcess, Callable[..., None]]]:
+    """Yields the hub, the edge, and a function that adds the missing rule, and can remove another."""
     if not binary:
         raise Skipped("there is no nats-server")
     with ServerProcess(binary, config=hub_without(missing)) as hub, Line(leaf_port(hub.ready())) as line:
         config = spoke_config(line.port, outbox + BY_THE_LINE + ", compression: off").replace("app:app", "edge:edge")
 
-        def add_rule() -> None:
+        def add_rule(remove: Rule | None = None) -> None:
             # nats-server cannot reload the permissions of a link.
             hub.stop()
-            hub.config.write_text(hub_without(None).replace("@DIR@", str(hub.folder)))
+            hub.config.write_text(hub_without(remove).replace("@DIR@", str(hub.folder)))
             hub.launch()
             line.target = leaf_port(hub.ready())
 
@@ -150,6 +155,51 @@ def copies_from_another_account(binary: str, missing: Rule) -> None:
                      lambda: reload(server, importing_hub(COPY_IMPORTS, None)))
 
 
+def old_server() -> str:
+    """A nats-server before 2.14, or an empty string."""
+    for binary in filter(None, (genuine_server(), shutil.which("nats-server"), shutil.which("/usr/sbin/nats-server"))):
+        if int(subprocess.check_output([binary, "-v"], text=True).split(".")[1]) < 14:
+            return binary
+    return ""
+
+
+def work_queue(binary: str, missing: Rule) -> None:
+    with linked(binary, functools.partial(permitting_hub, QUEUE_PERMISSIONS), missing) as (hub, edge, add_rule):
+        origin, client = NatsClient(hub.port()), NatsClient(edge.ready().port())
+        add_stream(origin, "S", retention="workqueue")
+        count = len(store_random(origin, "S", JOBS if missing.subject == ACKS else SIZES))
+        add_copy(client, "MIRROR", "mirror", "S")
+        if missing.stalls:
+            wait_until(lambda: missing.cause in warnings(edge, "MIRROR"))
+            if missing.subject in (FLOW, ACKS):
+                check(copy_state(client, "MIRROR")["lag"] > 0)
+            add_rule()
+        await_count(client, "MIRROR", count)
+        await_stream(NatsClient(hub.port()), "S", messages=0)
+        # After a restart, the edge has to replace its consumer.
+        edge.stop()
+        edge.launch()
+        client = NatsClient(edge.ready().port())
+        store_random(NatsClient(hub.port()), "S", [1])
+        await_stream(client, "MIRROR", messages=count + 1)
+        wait_until(lambda: not warnings(edge, "MIRROR"))
+
+
+def copy_that_has_worked(binary: str, missing: Rule) -> None:
+    # Any other rule for the consumer API would let the hub's wildcard subscription cross the link.
+    rules = [each for each in COPY_PERMISSIONS if each == missing or ".CONSUMER." not in each.subject]
+    with linked(binary, functools.partial(permitting_hub, rules), None) as (hub, edge, restart_hub):
+        origin, client = NatsClient(hub.port()), NatsClient(edge.ready().port())
+        add_stream(origin, "S")
+        store_random(origin, "S", [1])
+        add_copy(client, "MIRROR", "mirror", "S")
+        await_count(client, "MIRROR", 1)
+        restart_hub(remove=missing)
+        wait_until(lambda: missing.cause in warnings(edge, "MIRROR"))
+        hub.stop()  # an offline origin is no fault
+        wait_until(lambda: not copy_error(client, "MIRROR") and not warnings(edge, "MIRROR"))
+
+
 def outbox(binary: str, missing: Rule) -> None:
     if missing in OUTBOX_IMPORTS:
         hub_without, login = functools.partial(importing_hub, OUTBOX_IMPORTS), OTHER
@@ -181,16 +231,19 @@ def offline_origins_hide_no_other_fault() -> None:
 def table() -> Iterator[tuple[str, Callable[[], None]]]:
     yield "offline origins hide no other fault", offline_origins_hide_no_other_fault
     hubs = {"Pipit": PIPIT, "nats-server": genuine_server()}
+    binaries = {**hubs, "old nats-server": old_server()}
     for case, names, rules in (
         (copies_at_the_edge, hubs, COPY_PERMISSIONS),
         (copies_at_the_hub, ["Pipit"], COPY_PERMISSIONS),
         (copies_from_another_account, ["Pipit"], COPY_IMPORTS),
+        (work_queue, ["old nats-server"], [each for each in QUEUE_PERMISSIONS if each.stalls != ("SOURCE",)]),
+        (copy_that_has_worked, hubs, COPY_PERMISSIONS[:1]),
         (outbox, hubs, OUTBOX_PERMISSIONS + OUTBOX_IMPORTS),
     ):
         for name in names:
             for rule in rules:
                 title = f"{case.__name__.replace('_', ' ')}, {name}, without {rule.kind} {rule.subject}"
-                yield title, functools.partial(case, hubs[name], rule)
+                yield title, functools.partial(case, binaries[name], rule)
 
 
 if __name__ == "__main__":
