@@ -65,7 +65,7 @@ def case_no_acknowledgement_without_the_copy_for_a_group():
         leave(home, worker="$share/g/jobs")
         one_message_a_subject(home, True)
         hub = home.device(version=5)
-        equal([hub.publish(topic, topic, qos=1) for topic in ("jobs", "jobs", "old")], [0, 0x80, 0x80])
+        equal([hub.publish(topic, topic, qos=1) for topic in ("jobs", "jobs", "old")], [0, 0x97, 0x97])
         home.restart()
         equal(queued_for(home, "worker"), [b"jobs"])
 
@@ -108,7 +108,10 @@ def case_only_the_missing_copy_is_written():
             hub.publish("jobs", "second", qos=2, packet_id=7, wait=False)
             hub.expect(PUBREC)
             hub.send(packet(0x62, b"\0\7"))
-            equal(hub.read(), None)
+            wait_until(lambda: home.stored("$MQTT_msgs") == 3)
+            equal(hub.waiting(), [])  # no PUBCOMP precedes the PINGRESP
+            hub.vanish()
+            wait_until(lambda: home.json("/varz")["mqtt"]["absent_sessions"] == 4)
             one_message_a_subject(home, False)
             if is_killed:
                 home.restart()
