@@ -182,7 +182,26 @@ def a_lagging_copy_with_rollups(hub: str) -> None:
         wait_until(lambda: not any(name.startswith("read_") for name in site.api("CONSUMER.NAMES.CHAT")["consumers"] or []))
 
 
-SCENES = a_limit_of_the_stream, a_limit_of_each_room, a_busy_neighbour, a_lagging_copy, a_lagging_copy_with_rollups
+def a_lagging_copy_of_last_values(hub: str) -> None:
+    """It keeps a value until the replacement arrives, but not after a purge."""
+    with Site(BINARY, hub, streams={}, hub_config=hub_with_rights()) as site:
+        site.create_stream("CHAT", subjects=["chat.*"], max_msgs_per_subject=1, storage="memory")
+        client = small_front(site).backend()
+        store(site.backend, "chat.a", 1)
+        await_history(client, [1])
+        hold_back_copy(site)
+        store(site.backend, "chat.a", 5)
+        # Once the copy has the second setting, a whole comparison with the hub has followed the replacement.
+        for limit in (1000, 2000):
+            site.api("STREAM.UPDATE.CHAT", **site.api("STREAM.INFO.CHAT")["config"] | {"max_age": limit * 10**9})
+            wait_until(lambda limit=limit: copy_info(client)["config"]["max_age"] == limit * 10**9)
+        equal(copy_info(client)["state"]["first_seq"], 1)
+        site.api("STREAM.PURGE.CHAT")
+        wait_until(lambda: copy_info(client)["state"]["first_seq"] > 1)
+
+
+SCENES = (a_limit_of_the_stream, a_limit_of_each_room, a_busy_neighbour, a_lagging_copy, a_lagging_copy_with_rollups,
+          a_lagging_copy_of_last_values)
 
 
 def test_a_pipit_hub() -> None:

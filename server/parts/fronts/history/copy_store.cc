@@ -108,6 +108,13 @@ bool has_just_left(const js::StreamSetup& copy, const OriginInfo& origin,
   return !newest || newest.value() > origin.counts.last_seq;
 }
 
+// A lagging copy keeps each subject's last value until its replacement arrives, or a page would load an incomplete set. If the
+// origin has deleted subjects, the copy has more than the origin, at the latest when it has caught up.
+bool awaits_replacements(const js::store::StreamState& copy, const OriginInfo& origin) {
+  return origin.config.max_msgs_per_subject == 1 && copy.last_seq < origin.counts.last_seq &&
+         copy.messages <= origin.counts.messages;
+}
+
 }  // namespace
 
 Result<CopyState> settle_copy(js::Manager& manager, const OriginInfo& origin,
@@ -138,7 +145,8 @@ Result<CopyState> settle_copy(js::Manager& manager, const OriginInfo& origin,
   const js::SetupRef& stream = configured.value();
   const auto untrimmed = stream->store->state(stream->id);
   if (untrimmed && untrimmed.value().messages > 0 &&
-      untrimmed.value().first_seq < origin.counts.first_seq)
+      untrimmed.value().first_seq < origin.counts.first_seq &&
+      !awaits_replacements(untrimmed.value(), origin))
     PIPIT_TRY(manager.remove_messages(stream, {{1, origin.counts.first_seq - 1}}));
   const auto state = stream->store->state(stream->id);
   if (!state) return state.error();
