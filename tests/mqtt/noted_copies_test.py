@@ -132,6 +132,20 @@ def case_copies_wait_for_room_and_skip_later_subscriptions():
         wait_until(lambda: "are delayed" not in str(failures(home)))
 
 
+def case_a_clean_stop_retries_a_copy_that_has_no_note():
+    with offline_sessions(reactors=1) as home, home.program() as program:
+        create(home, "a", storage="memory", subjects=["cmd.a", "brief"], max_age=1_500_000_000)
+        # The retry is then due between two of the checks that a stop makes each second.
+        program.request("brief")
+        await_stream(program, "a", messages=0)
+        queues = home.api("STREAM.INFO.$MQTT_msgs")["config"]
+        home.api("STREAM.UPDATE.$MQTT_msgs", queues | {"max_bytes": 1, "discard": "new"})
+        send(program, "a", "retried")
+        home.api("STREAM.UPDATE.$MQTT_msgs", queues)
+        home.restart(signal.SIGTERM)
+        expect(home, ["retried"])
+
+
 def case_a_clean_stop_leaves_no_notes():
     with offline_sessions() as home:
         create_mirror(home)

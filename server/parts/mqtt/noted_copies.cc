@@ -53,6 +53,7 @@ struct NotedCopies::Batch {
 struct NotedCopies::Removal {
   std::vector<Position> notes;  // in the end, those that could not be removed
   bool ends_upgrade = false, is_last = false;
+  bool has_awaited_retry = false;
 };
 
 NotedCopies::NotedCopies(SessionCopier& copier, Reactor& reactor, MqttAccount& realm)
@@ -244,7 +245,11 @@ void NotedCopies::report_delay(const std::string& why) {
 
 void NotedCopies::tend() {
   if (is_stopping_) {
-    if (realm_.records().is_retrying()) return end_stop();
+    // Failed copies get one more attempt, because no start can complete those of unstored messages.
+    if (const auto removal = removal_.lock(); removal != nullptr &&
+                                              realm_.records().is_retrying() &&
+                                              std::exchange(removal->has_awaited_retry, true))
+      return end_stop();
     return remove_notes();
   }
   // A restore of $MQTT_sess, or a quick return of JetStream, leaves the sessions loaded.

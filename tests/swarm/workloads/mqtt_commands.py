@@ -11,6 +11,7 @@ from tests.swarm.streams import create_stream
 from tests.swarm.workload import Workload
 
 RETRIED = Documented("GUARANTEES_APPENDIX.md#duplicated-mqtt-messages", "a failed write and its retry are both queued")
+UNSTORED = Documented("GUARANTEES_APPENDIX.md#lost-mqtt-messages", "a stop loses a copy that the disk rejects")
 AT_MOST_ONCE = Documented("GUARANTEES.md#limits-of-every-guarantee", "a republished message is a plain message")
 
 
@@ -72,8 +73,9 @@ class MqttCommands(Workload):
         self.door.await_labels([entry.label for entry in self.direct], "a session gets what a stream has accepted")
         indirect = {entry.label for entry in self.indirect}
         if self.detour.endswith("republish"):
+            has_failed = any(life.had_disk_fault and life.end for life in self.node.lives)
             self.door.await_labels(indirect, "a session gets republished messages",
-                                   AT_MOST_ONCE if self.node.has_crashed else None)
+                                   AT_MOST_ONCE if self.node.has_crashed else UNSTORED if has_failed else None)
         elif self.delivers:
             self.door.await_labels(indirect, "a session gets sourced and scheduled messages")
         else:
