@@ -18,7 +18,7 @@ from tests.mqtt.stream_copies_test import FILTERS, MESSAGE_EXPIRY, create, expec
 from tests.support.jetstream_client import ask_api, await_stream
 from tests.support.line import Line
 from tests.support.nats_client import header_block
-from tests.support.server_process import Skipped, check, equal, wait_until
+from tests.support.server_process import IS_SANITIZED, Skipped, check, equal, wait_until
 
 KEY = "pipit.mqtt_deliver"
 MIRROR = {"name": "COPY", "metadata": {KEY: "true"},
@@ -103,7 +103,8 @@ def case_the_key_applies_from_its_update_on():
 
 def case_a_backlog_keeps_its_order_through_a_kill():
     sent = [str(number) for number in range(2500)]
-    for top in ("", "memory_limit: 64MB"):
+    # The runtime of a sanitizer alone exceeds the limit.
+    for top in [""] if IS_SANITIZED else ["", "memory_limit: 64MB"]:
         with offline_sessions(top=top) as home:
             create_mirror(home)
             order(home, sent)

@@ -65,15 +65,18 @@ void SessionMaintenance::tend() {
   realm_.storage().tend();
   remake_streams();
   tend_sessions();
-  if (NotedCopies* const copies = noted_copies()) copies->tend();
   expire_retained();
   tell_overflows();
   if (std::vector<uint64_t> cids = realm_.senders().take_retired(); !cids.empty())
     api_->after_publishes([this, retired = std::move(cids)] { realm_.senders().forget(retired); });
+  bool full = false;
   if (!looks_ && to_shorten_.empty()) {
-    const bool full = realm_.records().was_full();
+    full = realm_.records().was_full();
     if (full || reactor_->now_ns() >= look_ns_) look_at_queues(full);
   }
+  // Refused copies are retried after that check, which would otherwise drop those that have just found room.
+  if (NotedCopies* const copies = noted_copies(); copies != nullptr && !(full && looks_))
+    copies->tend();
   if (reactor_->now_ns() >= figures_ns_) tell_figures();
 }
 
@@ -229,6 +232,7 @@ void SessionMaintenance::shorten_all(const std::vector<LongQueue>& queues, bool 
                                      int64_t began_ns) {
   looks_ = false;
   if (api_ == nullptr) return;
+  if (NotedCopies* const copies = noted_copies(); copies != nullptr && full) copies->tend();
   // With many sessions a check is slow, so run it less often.
   look_ns_ = std::max(look_ns_, reactor_->now_ns() + 20 * (reactor_->now_ns() - began_ns));
   has_long_queues_ = !queues.empty();
