@@ -278,7 +278,9 @@ TEST_CASE("a stop closes its connections although the disk hangs, and acknowledg
   client.ask("S");
   client.flush();
   host.server->stop([] {});
-  CHECK(client.rest().empty());
+  // The connection's first PING is due at about the time when the stop gives up.
+  const std::string rest = client.rest();
+  CHECK_MESSAGE((rest.empty() || rest == "PING\r\n"), rest);
 }
 
 TEST_CASE("a server on the host's loop can be destroyed in each turn of its stop") {
