@@ -35,9 +35,9 @@ struct PieceFindings {
   js::store::SequenceRange last_deleted;
 };
 
-// Creates the copy of `origin`, or gives it the origin's limits, and deletes its messages before the origin's first one. The
-// copy of another origin is deleted first. It is complete once it has reached `complete_at`. A stream of that name that is no
-// copy stays as it is, and that is an error.
+// Creates the copy of `origin`, or gives it the origin's limits, and deletes its messages before the origin's first one,
+// unless they are last values that await their replacements. The copy of another origin is deleted first. It is complete once it
+// has reached `complete_at`. A stream of that name that is no copy stays as it is, and that is an error.
 Result<CopyState> settle_copy(js::Manager& manager, const OriginInfo& origin,
                               const std::string& hub_api, uint64_t complete_at);
 // Deletes from the copy what the origin has deleted in `piece`, and compares the rest. Does nothing to the copy of another
