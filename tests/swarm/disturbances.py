@@ -5,7 +5,7 @@ import time
 from collections.abc import Callable, Iterator
 from functools import partial
 
-from tests.support.server_process import PATIENCE_S
+from tests.support.server_process import IS_SANITIZED, PATIENCE_S
 from tests.swarm.disk import FAULTS, Disk, choose_fault
 from tests.swarm.node import INTERRUPTIONS, Node
 from tests.swarm.world import World
@@ -56,7 +56,8 @@ class Disturbances:
             node.interruptions.discard("power_cut")
         node.configure(f"reactors: {choices.pick('reactors', [1, 4])}")
         if limit_mb := node.memory_limit_mb or choices.pick("memory_limit_mb", [0, 0, 32, 256]):
-            node.configure(f"memory_limit: {limit_mb}MB")
+            # The limit also counts a sanitizer's shadow memory, and the freed blocks that it holds back.
+            node.configure(f"memory_limit: {2048 if IS_SANITIZED else limit_mb}MB")
         if "lame_duck" in node.interruptions:
             node.configure('lame_duck_grace_period: "100ms"')
         node.disk = Disk(settings.tools, node.store, self._fault if node.has_store else "none")

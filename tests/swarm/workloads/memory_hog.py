@@ -1,5 +1,6 @@
 """A memory stream takes all that `memory_limit` allows it, again and again. The other workloads must not notice."""
 
+from tests.support.server_process import IS_SANITIZED
 from tests.swarm.connection import error_code, json_of
 from tests.swarm.streams import NO_STREAM, create_stream
 from tests.swarm.workload import Workload
@@ -25,7 +26,8 @@ class MemoryHog(Workload):
     def fill(self) -> None:
         life, payload = self.node.lives[-1], bytes(2**20 // MESSAGES_PER_MB)
         self.client.api(f"STREAM.DELETE.{self.name}", accept=(NO_STREAM,))
-        create_stream(self, self.client, storage="memory")
+        # With a sanitizer, the server's limit is too high to reach.
+        create_stream(self, self.client, storage="memory", discard="new", max_bytes=4 << 20 if IS_SANITIZED else -1)
         stored = 0
         while stored <= LIMIT_MB * MESSAGES_PER_MB:
             answer = json_of(self.client.call(f"{self.name}.a", payload).wait())
