@@ -94,7 +94,8 @@ class CopyNotes::Backlog final : public CopyBacklog {
   void trim(uint64_t kept) {
     is_trim_queued = false;
     const auto subject = static_cast<char>(CopyReason::assumed);
-    (void)store_.purge(notes(), {{&subject, 1}, {}}, 0, kept);
+    // Later notes do not count, because they may yet be retracted.
+    (void)store_.purge(notes(), {{&subject, 1}, {}}, last_settled + 1, kept);
   }
 
   const std::weak_ptr<PublishResults> results;
