@@ -63,7 +63,7 @@ struct OwedBatch {
 class CopyBacklog {
  public:
   virtual ~CopyBacklog() = default;
-  // [a thread that may wait for the disk] Adds the messages of the notes (after, through] that nobody else copies, until `batch`
+  // [a thread that may wait for the disk] Adds the messages of the notes (after, through] that have no live copy under way, until `batch`
   // is full. Advances `after` past each note that it has dealt with, even if it then fails.
   virtual Result<void> read(uint64_t& after, uint64_t through, OwedBatch& batch) = 0;
   // [the same] Removes the notes up to `through`, without an fsync.

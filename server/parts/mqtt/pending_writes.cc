@@ -28,7 +28,7 @@ void PendingWrites::add_sender() {
   sender_ = device_.mqtt_account().senders().add(client.cid(), client.details().name);
 }
 
-// Nobody waits for a will. Routing adds the sender's permit to schedules and to messages below $JS, and a copy would lack it.
+// A will gets no acknowledgement. Routing adds the sender's permit to schedules and to messages below $JS, and a copy would lack it.
 proto::Skips PendingWrites::choose_stream(Publication& publication) const {
   if (publication.qos == 0 || publication.is_will) return proto::Skips::nobody;
   Reactor& reactor = device_.endpoint().reactor();

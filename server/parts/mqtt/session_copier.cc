@@ -30,7 +30,7 @@ bool is_republished(const proto::Message& message) {
          proto::header_value(message.headers(), "Nats-Sequence");
 }
 
-// Sessions get a rejected message if nobody will retry it. Nobody can retry a republish. A device does not learn what a stream
+// Sessions get a rejected message unless its sender retries it. A stream never retries a republish. A device does not learn what a stream
 // answers, and an outbox stores only for the hub, so their messages are retried only if they have an id.
 bool is_withheld(const PendingCopies::Copy& copy) {
   using enum js::PublishResult::Kind;

@@ -49,7 +49,7 @@ bool is_acking_stream(const JsApiClient& api, std::string_view stream);
 // Whether the message alone is larger than the stream's max_bytes.
 bool exceeds_max_bytes(const JsApiClient& api, std::string_view stream, std::string_view subject,
                        std::string_view headers, std::string_view payload);
-// [any thread] Tells the sequences of the account's $MQTT_qos2in from those of other accounts and servers. A restart keeps it.
+// [any thread] An id of the account's $MQTT_qos2in that differs between accounts and servers, and is stable across restarts.
 std::string scope_of_received(const Broker& broker, const Account& account);
 
 // Whether $MQTT_msgs, an outbox or a stream with `pipit.mqtt_ack` has stored a message with this id at or after `since_unix_ns`.

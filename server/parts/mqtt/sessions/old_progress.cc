@@ -106,7 +106,7 @@ class UnnotedBacklog final : public js::CopyBacklog {
     return {};
   }
 
-  // Devices have queued their own messages, and no earlier release has queued what nobody published.
+  // Devices have queued their own messages, and sessions are not owed sourced or server-generated ones.
   void add(js::store::StoredMessage message, js::OwedBatch& batch) const {
     batch.count(message.headers.size() + message.payload.size());
     const js::PublishHeaders asks(message.headers);
