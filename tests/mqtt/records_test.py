@@ -114,6 +114,18 @@ def case_only_a_full_store_shortens_a_queue():
         wait_until(lambda: hub.publish("other", "x", qos=1) == 0)
 
 
+def case_a_full_store_spares_a_client_that_has_just_reconnected():
+    with Home('ack_wait: "1h"', store=SMALL) as home:
+        first, hub = home.keeper("slow"), home.device(version=5)
+        first.subscribe("big", qos=1)
+        count = fill(hub, "big")
+        second = home.keeper("slow")
+        equal(fill(hub, "big"), 0)
+        await_two_looks_at_the_queues(home, clients=2, absent=0)
+        equal(home.json("/varz")["mqtt"]["dropped_messages"], 0)
+        second.take(count)
+
+
 def case_a_full_store_grants_only_stored_subscriptions():
     for version, refusal in ((4, 0x80), (5, 0x97)):
         with Home('ack_wait: "1h"', store=SMALL) as home:
@@ -124,9 +136,6 @@ def case_a_full_store_grants_only_stored_subscriptions():
             wanted = ("new", 1), ("same", 1), ("raised", 2), ("live/#", 1), ("plain", 0)
             equal(lamp.subscribe(*wanted), [refusal, 1, 1, 0, 0])
             equal(home.device(version=version).subscribe("new", qos=1), [1])
-            # The check that follows a refused write would shorten the queue while its client is offline.
-            await_two_looks_at_the_queues(home, clients=3, absent=0)
-            slow.close()
             slow = home.keeper("slow")
             equal(slow.subscribe("big", qos=1), [1])
             slow.take(count)

@@ -237,7 +237,8 @@ void SessionMaintenance::shorten_all(const std::vector<LongQueue>& queues, bool 
   look_ns_ = std::max(look_ns_, reactor_->now_ns() + 20 * (reactor_->now_ns() - began_ns));
   has_long_queues_ = !queues.empty();
   if (queues.empty()) return;
-  const auto most = static_cast<uint64_t>(reactor_->settings().options.mqtt.max_queued_messages);
+  const MqttOptions& options = reactor_->settings().options.mqtt;
+  const auto most = static_cast<uint64_t>(options.max_queued_messages);
   const auto clients = realm_.sessions().clients();
   const LongQueue* largest = nullptr;
   uint64_t largest_in_use = 0;  // bytes
@@ -245,7 +246,11 @@ void SessionMaintenance::shorten_all(const std::vector<LongQueue>& queues, bool 
   for (const LongQueue& queue : queues) {
     const auto client = clients.find(Queues::hash_in(queue.name));
     if (client == clients.end()) continue;
-    if (!client->second.is_absent && !queue.is_stuck) {
+    // A new connection has ack_wait for its first acknowledgement, but cannot evade max_queued_messages by reconnecting.
+    const std::optional<int64_t> claimed_ns = client->second.claimed_ns;
+    const bool is_resuming =
+        claimed_ns && began_ns - *claimed_ns < options.ack_wait_ns && queue.messages <= most;
+    if (!client->second.is_absent && (!queue.is_stuck || is_resuming)) {
       largest_in_use = std::max(largest_in_use, queue.bytes);
       continue;
     }

@@ -34,6 +34,7 @@ Sessions::Claimed Sessions::claim(const std::string& client_id, const Origin& de
                                   int64_t now_ns) {
   const std::lock_guard lock(mutex_);
   Entry& entry = entries_[client_id];
+  entry.claimed_ns = now_ns;
   if (!entry.holder) {
     entry.holder = device;
     if (entry.parked == nullptr) return {};
@@ -265,7 +266,10 @@ std::map<std::string, Sessions::Client, std::less<>> Sessions::clients() const {
   std::vector<Client> all;
   {
     const std::lock_guard lock(mutex_);
-    for (const auto& [client_id, entry] : entries_) all.push_back({client_id, !entry.holder});
+    for (const auto& [client_id, entry] : entries_) {
+      all.push_back({client_id, !entry.holder, std::nullopt});
+      if (entry.holder && !is_same(entry.holder, kServer)) all.back().claimed_ns = entry.claimed_ns;
+    }
   }
   std::map<std::string, Client, std::less<>> by_hash;
   for (Client& client : all) {

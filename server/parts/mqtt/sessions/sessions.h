@@ -100,6 +100,7 @@ class Sessions {
   struct Client {
     std::string id;
     bool is_absent = false;
+    std::optional<int64_t> claimed_ns;  // when the client connected; none: no device holds it
   };
   // Keyed by the hash of the client id. The cost grows with the number of sessions.
   std::map<std::string, Client, std::less<>> clients() const;
@@ -111,7 +112,7 @@ class Sessions {
     std::optional<Origin> holder;
     std::unique_ptr<Origin> waiting;  // null: nobody waits, as is usual
     std::shared_ptr<Session> parked;  // null: the holder has it; with a holder: not collected yet
-    int64_t parked_ns = 0;
+    int64_t parked_ns = 0, claimed_ns = 0;
     MemoryCharge charge;
     bool is_outdated = false, is_transient = false;
   };
