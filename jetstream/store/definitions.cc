@@ -29,6 +29,8 @@ Result<Receipt> FileStore::put_definition(Record& record) {
   const size_t at = batch.bytes.size();
   auto receipt = put(record, {}, &batch);
   if (!receipt) return receipt;
+  // Also for an async stream: a power failure may cost its latest messages, but not the stream or its settings.
+  if (options_.sync_always) batch.wants_sync = true;
   copy_record(batch, at);
   if (Stream* const stream = state_.find(record.stream))
     stream->settings_ticket = receipt.value().ticket;

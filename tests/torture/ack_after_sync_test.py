@@ -19,6 +19,7 @@ from tests.torture.gated import Gated
 MESSAGES = 20
 PUBLISHERS = 4  # one on each reactor, also on those without a stream
 FLOOD = 6000  # messages of each, together more than may wait for the disk
+ASYNC = '{"name":"S","persist_mode":"async"}'
 
 
 def acks_wait():
@@ -34,9 +35,9 @@ def acks_wait():
         assert [ack["seq"] for ack in acks] == list(range(1, MESSAGES + 1)), acks
 
 
-def answer_waits(call, body):
+def answer_waits(call, body, stream='{"name":"S"}'):
     with Gated() as it:
-        it.api("STREAM.CREATE.S", '{"name":"S"}')
+        it.api("STREAM.CREATE.S", stream)
         for _ in range(3):
             assert b'"seq"' in it.client.request("S", b"x").data
         it.shut()
@@ -181,6 +182,13 @@ tap([
      lambda: answer_waits("STREAM.MSG.DELETE.S", '{"seq":2,"no_erase":true}')),
     ("the answer to a delete of a stream waits for the sync",
      lambda: answer_waits("STREAM.DELETE.S", "")),
+    ("creating an async stream waits for fsync",
+     lambda: answer_waits("STREAM.CREATE.T", '{"name":"T","persist_mode":"async"}')),
+    ("updating an async stream waits for fsync",
+     lambda: answer_waits("STREAM.UPDATE.S", '{"name":"S","persist_mode":"async","max_msgs":9}', ASYNC)),
+    ("deleting an async stream waits for fsync", lambda: answer_waits("STREAM.DELETE.S", "", ASYNC)),
+    ("creating a durable consumer of an async stream waits for fsync",
+     lambda: answer_waits("CONSUMER.CREATE.S.C", '{"stream_name":"S","config":{"durable_name":"C"}}', ASYNC)),
     ("no ack follows a sync that failed", failed_sync),
     ("a rollup of a subject removes nothing if its sync fails", lambda: failed_rollup(b"sub")),
     ("a rollup of a stream removes nothing if its sync fails", lambda: failed_rollup(b"all")),
@@ -190,5 +198,5 @@ tap([
     ("with sync_interval the early ack is found",
      lambda: early_ack_is_found(', sync_interval: "2m"', '{"name":"S"}')),
     ("of an async stream the early ack is found",
-     lambda: early_ack_is_found("", '{"name":"S","persist_mode":"async"}')),
+     lambda: early_ack_is_found("", ASYNC)),
 ])
