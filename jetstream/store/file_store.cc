@@ -414,6 +414,7 @@ Result<Receipt> FileStore::append_group(StreamId id, std::span<const NewMessage>
     auto verdict = judge(*timers, timer, patience);
     if (!verdict) return verdict.take_error();
     Record record = record_of(*timers, timers->last_seq + 1, timer, verdict.value().evicts, clock_);
+    record.group_first = record.group_last = record.seq;  // as NewMessage::needs_earlier does
     return put(record, {}, &batch, verdict.value().again, patience);
   };
   const auto put_all = [&]() -> Result<uint64_t> {
@@ -424,7 +425,8 @@ Result<Receipt> FileStore::append_group(StreamId id, std::span<const NewMessage>
       Record record = record_of(stream, first + i, messages[i], verdict.value().evicts, clock_);
       if (absent) record.kind = RecordKind::skip;
       if (!packed.empty()) use_packed(record, packed[i]);
-      if (group || messages[i].needs_earlier) {
+      // An earlier hole drops the timer, and so must drop its message too.
+      if (group || messages[i].needs_earlier || timers != nullptr) {
         record.group_first = first;
         record.group_last = last;
       }
@@ -467,7 +469,7 @@ Result<Receipt> FileStore::append_group(StreamId id, std::span<const NewMessage>
   }
   if (over.value() == 0) return receipt;
   const bool makes_room = batch.makes_room;
-  if (auto removed = put_removals(stream, {{0, over.value()}}, false); removed)
+  if (auto removed = put_removals(stream, {{0, over.value()}}, false, last); removed)
     receipt.through = removed.value().ticket;
   // What a message replaces makes no room for deletions, so the message must not take the reserve of a full disk.
   batch.makes_room = makes_room;

@@ -334,7 +334,7 @@ Result<void> FileStore::replay(Segment& segment, std::set<StreamId>& changed) {
       damage_begin = std::min(damage_begin, scan.offset());
     }
     if (found != SegmentScan::Found::record) continue;
-    const Record& record = scan.parsed().record;
+    Record record = scan.parsed().record;
     if (is_cut_off(scan, seen, cut)) break;
     // A power cut may leave a deletion that had failed, and a part of the batch that was written in its place.
     if (dropped.contains(record.stream)) continue;
@@ -344,8 +344,12 @@ Result<void> FileStore::replay(Segment& segment, std::set<StreamId>& changed) {
     if (scan.has_bad_header()) segment.damaged = true;
     ++report_.records;
     report_.damaged_bodies += !good;
-    if (!good && record.kind == RecordKind::message)
+    if (!good && record.kind == RecordKind::message) {
       unreadable[{record.stream, record.seq}] = static_cast<uint32_t>(scan.offset());
+      // A torn message was never committed, so the one that it would have replaced stays.
+      if (record.batch > seen.synced && !seen.is_erased(record.stream, record.seq))
+        record.evicts = 0;
+    }
     if (record.kind == RecordKind::stream_put) changed.insert(record.stream);
     if (good && record.kind == RecordKind::remove && record.erases) {
       // The power may have gone between the deletion and the overwriting.
