@@ -28,8 +28,8 @@
 // 5. The segment is sealed after its last record, and a new checkpoint begins a new segment. An undamaged file may be cut to
 //    that length. A damaged segment is kept as it is and never reused.
 //
-// What a message evicts or rolls up is not deleted if that message is missing and nothing says that it had been
-// synced, since a power cut may destroy the message alone. The messages of a missing segment are reported as lost.
+// A power cut may leave holes in unsynced batches. docs/STORE_FORMAT.md, "Recovery", lists the intact records that are
+// then dropped. The messages of a missing segment are reported as lost.
 // Segments that the checkpoint does not list are removed or set aside (folder_audit.h).
 // cut_batch() in segment_scan.h recognises the work of a kill.
 //

@@ -30,6 +30,35 @@ bool is_of_torn_group(const SegmentSurvey& seen, const Record& record) {
   return record.group_last != 0 && seen.torn.contains(group_of(record));
 }
 
+// A mirror continues after its last sequence, so it would never copy a torn message again. Returns the offset of the first
+// unsynced record that would move a mirror past such a message.
+std::optional<uint64_t> find_torn_mirror(const State& state, SegmentScan scan,
+                                         const SegmentSurvey& seen) {
+  if (!seen.hole) return std::nullopt;
+  std::map<StreamId, uint64_t> last_seqs;  // of the mirrors
+  for (const auto& [id, stream] : state.streams)
+    if (stream->settings.copy) last_seqs[id] = stream->last_seq;
+  for (SegmentScan::Found found; (found = scan.next()) != SegmentScan::Found::end;) {
+    if (found != SegmentScan::Found::record) continue;
+    const Record& record = scan.parsed().record;
+    const bool is_readable = scan.parsed().body_good;
+    if (const auto last = last_seqs.find(record.stream); last != last_seqs.end()) {
+      const bool follows_gap = record.prev_seq > std::exchange(last->second, record.seq);
+      const bool is_dropped =
+          record.kind == RecordKind::message && (!is_readable || is_of_torn_group(seen, record));
+      if (seen.has_hole_up_to(scan.offset()) && (follows_gap || is_dropped)) return scan.offset();
+    }
+    if (StreamSettings settings; record.kind == RecordKind::stream_put && is_readable &&
+                                 decode_settings(record.payload, settings)) {
+      if (settings.copy)
+        last_seqs[record.stream] = record.seq;
+      else
+        last_seqs.erase(record.stream);
+    }
+  }
+  return std::nullopt;
+}
+
 // True if the record that `scan` has found is the first that the cut takes: a group that was cut goes as a whole.
 bool is_cut_off(const SegmentScan& scan, const SegmentSurvey& seen,
                 const std::optional<CutBatch>& cut) {
@@ -291,7 +320,7 @@ Result<void> FileStore::replay(Segment& segment, std::set<StreamId>& changed) {
   // What is in the kernel's cache only is to be counted as committed: it has to be on the disk.
   if (auto synced = file.value()->sync(); !synced && synced.error().sys_errno != EROFS)
     return synced;
-  auto opened = FileWindow::open(std::move(file), segment.capacity);
+  auto opened = FileWindow::open(file, segment.capacity);
   if (!opened) return opened.take_error();
   FileWindow& view = opened.value();
   SegmentHeader header;
@@ -301,7 +330,7 @@ Result<void> FileStore::replay(Segment& segment, std::set<StreamId>& changed) {
 
   std::map<StreamId, std::vector<SequenceRange>> known_lost;
   for (const auto& [id, stream] : state_.streams) known_lost[id] = stream->lost;
-  const SegmentSurvey seen = survey(view, segment.format, mark ? mark->number : 0, options_.verify);
+  SegmentSurvey seen = survey(view, segment.format, mark ? mark->number : 0, options_.verify);
   std::vector<Erase> erases;
   // Messages and their offsets, until a record says that they were erased.
   std::map<std::pair<StreamId, uint64_t>, uint32_t> unreadable;
@@ -316,6 +345,14 @@ Result<void> FileStore::replay(Segment& segment, std::set<StreamId>& changed) {
     cut = cut_batch(view, header, options_.verify);
   if (cut && mark && mark->number >= cut->number) cut.reset();  // it was whole once
   report_.cut_batch = cut.has_value();
+  // The log ends there, as if the power had failed a little earlier.
+  const auto torn_mirror =
+      cut ? std::nullopt : find_torn_mirror(state_, {view, segment.format, options_.verify}, seen);
+  if (torn_mirror) {
+    PIPIT_TRY(view.status());
+    view = FileWindow(file.value(), *torn_mirror);
+    seen = survey(view, segment.format, seen.synced, options_.verify);
+  }
   // An earlier start may have left an index. A power cut could bring it back if it were only overwritten.
   (void)vfs_.remove(SegmentFiles::index_name(segment.id));
   const auto messages = [&](IndexSink& sink) -> Result<void> {
@@ -374,16 +411,19 @@ Result<void> FileStore::replay(Segment& segment, std::set<StreamId>& changed) {
         if (!place) return place.take_error();
       }
     }
-    if (good) audit_.note(record);
-    PIPIT_TRY(state_.apply(record, scan.offset(), good, nullptr));
+    // The hole may have taken what replaces the deleted messages. An erasure is always finished.
+    const bool takes_effect = good && (record.kind != RecordKind::remove || record.erases ||
+                                       !seen.has_hole_up_to(scan.offset()));
+    if (takes_effect) audit_.note(record);
+    PIPIT_TRY(state_.apply(record, scan.offset(), takes_effect, nullptr));
   }
   PIPIT_TRY(view.status());  // what could not be read must not count as missing
   state_.active_index = nullptr;
   PIPIT_TRY(take_index(state_, builder));
   // Of a batch that was acknowledged not even the header is there.
   const bool ends_early = mark && mark->number > scan.batch().number;
-  if (!intact || ends_early || (!cut && !scan.whole_tail())) {
-    report_.damaged_tail = !scan.whole_tail() || shortened || ends_early;
+  if (!intact || ends_early || torn_mirror || (!cut && !scan.whole_tail())) {
+    report_.damaged_tail = !scan.whole_tail() || shortened || ends_early || torn_mirror;
     damage_begin = std::min(damage_begin, scan.data_end());
     const auto miss = [this](StreamId id, uint64_t last) {
       Stream* const stream = state_.find(id);

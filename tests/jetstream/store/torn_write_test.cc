@@ -1,4 +1,5 @@
-// A write that a power failure tears deletes none of the acknowledged messages that it would have replaced.
+// A write that a power failure tears deletes none of the acknowledged messages that it would have replaced, and leaves no gap
+// in a mirror or between groups.
 #include <array>
 #include <cstdint>
 #include <functional>
@@ -26,7 +27,9 @@ struct TornWrite : StoreFixture {
         const auto opened = FileStore::open(disk, clock, other, options);
         REQUIRE(opened.ok());
         FileStore& recovered = *opened.value();
-        if (has_old(recovered) && recovered.recovery().damaged_bodies > 0) ++torn_and_undone;
+        const auto& report = recovered.recovery();
+        if (has_old(recovered) && (report.damaged_bodies > 0 || report.damaged_tail))
+          ++torn_and_undone;
       }
     };
     settle();
@@ -99,6 +102,74 @@ TEST_CASE_FIXTURE(TornWrite, "a torn message leaves the timer of the one that it
     if (has_old) CHECK(entry.value().payload == "1");
     return has_old;
   });
+}
+
+TEST_CASE_FIXTURE(TornWrite, "a deletion does not outlive an earlier write to another stream") {
+  make({}, "target");
+  const StreamId target = id;
+  make({});
+  REQUIRE(append("key", old_value).ok());
+  settle();
+  REQUIRE(store->append(target, {.subject = "key", .payload = new_value}).ok());
+  REQUIRE(store->remove(id, {1, 1}, /*erase=*/false).ok());
+  cut_pending_writes([&](FileStore& recovered) {
+    const bool has_moved = recovered.read(target, 1).is_found();
+    CHECK((has_moved || recovered.read(id, 1).is_found()));
+    return !has_moved;
+  });
+}
+
+TEST_CASE_FIXTURE(TornWrite, "a group does not outlive an earlier one") {
+  make({});
+  settle();
+  const NewMessage message{.subject = "key", .payload = new_value};
+  for (int i = 0; i < 2; ++i) REQUIRE(store->append_all(id, std::array{message, message}).ok());
+  cut_pending_writes([&](FileStore& recovered) {
+    const bool has_first = recovered.read(id, 1).is_found();
+    if (!has_first) CHECK(recovered.state(id).value().messages == 0);
+    return !has_first;
+  });
+}
+
+TEST_CASE_FIXTURE(TornWrite, "a mirror continues at its first torn message") {
+  make({.copy = true});
+  REQUIRE(append("key", old_value).ok());
+  settle();
+  NewMessage message{.subject = "key", .payload = new_value};
+  SUBCASE("in the segment that defines it") {}
+  SUBCASE("after a checkpoint") {
+    store.reset();
+    open();
+  }
+  SUBCASE("with messages that recovery drops after a hole") { message.needs_earlier = true; }
+  for (int i = 0; i < 4; ++i) REQUIRE(store->append(id, message).ok());
+  cut_pending_writes([&](FileStore& recovered) {
+    const StreamState state = recovered.state(id).value();
+    REQUIRE(state.messages == state.last_seq);
+    CHECK(recovered.lost(id).value().empty());
+    const uint64_t next = state.last_seq + 1;
+    REQUIRE(recovered.append_at(id, state.last_seq, next, {"key", {}, "again"}).ok());
+    while (recovered.turn() || recovered.tidy()) {
+    }
+    CHECK(recovered.read(id, next).value().payload == "again");
+    return state.last_seq == 1;
+  });
+}
+
+TEST_CASE_FIXTURE(TornWrite, "an erased message is no hole, although the mark is lost") {
+  make({});
+  for (int i = 0; i < 2; ++i) REQUIRE(append("key", old_value).ok());
+  REQUIRE(store->remove(id, {1, 1}, /*erase=*/true).ok());
+  REQUIRE(store->remove(id, {2, 2}, /*erase=*/false).ok());
+  REQUIRE(store->append(id, {.subject = "key", .payload = new_value, .needs_earlier = true}).ok());
+  settle();
+  store.reset();
+  vfs.bytes("mark").clear();
+  vfs.kill();
+  vfs.reboot();
+  open();
+  CHECK(messages() == 1);
+  CHECK(store->read(id, 3).is_found());
 }
 
 TEST_CASE_FIXTURE(TornWrite, "a replaced value stays deleted if its successor was committed") {
