@@ -469,7 +469,7 @@ Result<Receipt> FileStore::append_group(StreamId id, std::span<const NewMessage>
   }
   if (over.value() == 0) return receipt;
   const bool makes_room = batch.makes_room;
-  if (auto removed = put_removals(stream, {{0, over.value()}}, false); removed)
+  if (auto removed = put_removals(stream, {{0, over.value()}}, false, last); removed)
     receipt.through = removed.value().ticket;
   // What a message replaces makes no room for deletions, so the message must not take the reserve of a full disk.
   batch.makes_room = makes_room;

@@ -59,6 +59,30 @@ std::optional<uint64_t> find_torn_mirror(const State& state, SegmentScan scan,
   return std::nullopt;
 }
 
+// Ends the log before any gap in a mirror, as if the power had failed a little earlier. False: there is no such gap.
+bool truncate_at_torn_mirror(State& state, const std::shared_ptr<File>& file, bool verify,
+                             FileWindow& view, SegmentSurvey& seen) {
+  const SegmentFormat& format = state.active().format;
+  const uint64_t size = view.size();
+  // The rest may have an erasure, without which an earlier body counts as torn.
+  while (const auto end = find_torn_mirror(state, {view, format, verify}, seen)) {
+    view = FileWindow(file, *end);
+    seen = survey(view, format, seen.synced, verify);
+  }
+  if (view.size() == size || view.has_failed()) return false;
+  // A later erasure would not find these copies. Recovery does not depend on it, because the disk may be read-only.
+  if (file->truncate(view.size())) (void)file->sync();
+  return true;
+}
+
+// A hole may have taken what replaces the messages that a later record deletes. They do not return if they were erased, or
+// if the stream's limits could then delete older ones in their place.
+bool is_undone_by_hole(const Stream* stream, const Record& record) {
+  if (record.kind != RecordKind::remove || record.erases || stream == nullptr) return false;
+  const StreamSettings& limits = stream->settings;
+  return limits.max_msgs <= 0 && limits.max_bytes <= 0 && limits.max_msgs_per_subject <= 1;
+}
+
 // True if the record that `scan` has found is the first that the cut takes: a group that was cut goes as a whole.
 bool is_cut_off(const SegmentScan& scan, const SegmentSurvey& seen,
                 const std::optional<CutBatch>& cut) {
@@ -345,14 +369,8 @@ Result<void> FileStore::replay(Segment& segment, std::set<StreamId>& changed) {
     cut = cut_batch(view, header, options_.verify);
   if (cut && mark && mark->number >= cut->number) cut.reset();  // it was whole once
   report_.cut_batch = cut.has_value();
-  // The log ends there, as if the power had failed a little earlier.
-  const auto torn_mirror =
-      cut ? std::nullopt : find_torn_mirror(state_, {view, segment.format, options_.verify}, seen);
-  if (torn_mirror) {
-    PIPIT_TRY(view.status());
-    view = FileWindow(file.value(), *torn_mirror);
-    seen = survey(view, segment.format, seen.synced, options_.verify);
-  }
+  const bool was_truncated =
+      !cut && truncate_at_torn_mirror(state_, file.value(), options_.verify, view, seen);
   // An earlier start may have left an index. A power cut could bring it back if it were only overwritten.
   (void)vfs_.remove(SegmentFiles::index_name(segment.id));
   const auto messages = [&](IndexSink& sink) -> Result<void> {
@@ -411,9 +429,8 @@ Result<void> FileStore::replay(Segment& segment, std::set<StreamId>& changed) {
         if (!place) return place.take_error();
       }
     }
-    // The hole may have taken what replaces the deleted messages. An erasure is always finished.
-    const bool takes_effect = good && (record.kind != RecordKind::remove || record.erases ||
-                                       !seen.has_hole_up_to(scan.offset()));
+    const bool takes_effect = good && !(seen.has_hole_up_to(scan.offset()) &&
+                                        is_undone_by_hole(state_.find(record.stream), record));
     if (takes_effect) audit_.note(record);
     PIPIT_TRY(state_.apply(record, scan.offset(), takes_effect, nullptr));
   }
@@ -422,8 +439,8 @@ Result<void> FileStore::replay(Segment& segment, std::set<StreamId>& changed) {
   PIPIT_TRY(take_index(state_, builder));
   // Of a batch that was acknowledged not even the header is there.
   const bool ends_early = mark && mark->number > scan.batch().number;
-  if (!intact || ends_early || torn_mirror || (!cut && !scan.whole_tail())) {
-    report_.damaged_tail = !scan.whole_tail() || shortened || ends_early || torn_mirror;
+  if (!intact || ends_early || was_truncated || (!cut && !scan.whole_tail())) {
+    report_.damaged_tail = !scan.whole_tail() || shortened || ends_early || was_truncated;
     damage_begin = std::min(damage_begin, scan.data_end());
     const auto miss = [this](StreamId id, uint64_t last) {
       Stream* const stream = state_.find(id);

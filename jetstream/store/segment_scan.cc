@@ -198,8 +198,11 @@ SegmentSurvey survey(FileWindow& bytes, const SegmentFormat& format, uint32_t sy
   seen.synced = synced;
   SegmentScan scan(bytes, format, verify);
   for (SegmentScan::Found found; (found = scan.next()) != SegmentScan::Found::end;) {
-    if (found == SegmentScan::Found::batch)
+    if (found == SegmentScan::Found::batch) {
       seen.synced = std::max(seen.synced, scan.batch().synced);
+      if (std::exchange(is_in_hole, false))
+        damages.push_back({scan.offset(), scan.batch().number - 1});
+    }
     const bool is_record = found == SegmentScan::Found::record;
     if (found == SegmentScan::Found::damage) is_in_hole = true;
     if (!is_record) continue;

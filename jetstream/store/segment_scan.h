@@ -77,7 +77,7 @@ using GroupName = std::pair<uint32_t, uint64_t>;  // stream, first sequence
 // A summary of the whole segment, needed before its records are applied.
 struct SegmentSurvey {
   uint32_t synced = 0;  // the last batch that is known to have been on the disk
-  // The offset of the first record that is torn or follows a gap, in a batch after `synced`. An erased body is not torn.
+  // Where the first torn record begins, or the first gap ends, in the batches after `synced`. An erased body is not torn.
   std::optional<uint64_t> hole;
   // Groups that follow `hole`, or of which a crash left only a part. One that was on the disk before the last batch was
   // written was whole, and is only damaged: its other messages stay.

@@ -37,6 +37,27 @@ struct TornWrite : StoreFixture {
     CHECK(torn_and_undone > 0);
   }
 
+  void damage_and_restart(const std::string& payload) {
+    settle();
+    store.reset();
+    std::string& bytes = vfs.bytes(SegmentFiles::data_name(1));
+    bytes.replace(bytes.find(payload), 8, "damaged!");
+    restart();
+  }
+
+  void lose_mark_and_restart() {
+    settle();
+    store.reset();
+    vfs.bytes("mark").clear();
+    restart();
+  }
+
+  void restart() {
+    vfs.kill();
+    vfs.reboot();
+    open();
+  }
+
   bool has_old_value(FileStore& recovered, const char* subject) const {
     const auto last = recovered.last(id, subject);
     REQUIRE(last.is_found());
@@ -156,18 +177,46 @@ TEST_CASE_FIXTURE(TornWrite, "a mirror continues at its first torn message") {
   });
 }
 
+TEST_CASE_FIXTURE(TornWrite, "no file keeps the messages that a mirror copies again") {
+  make({.async = true, .copy = true});
+  settle();
+  REQUIRE(append("key", new_value).ok());
+  REQUIRE(append("key", "a secret").ok());
+  damage_and_restart(new_value);
+  CHECK(messages() == 0);
+  for (const std::string& name : vfs.names()) CHECK(vfs.bytes(name).find("a secret") == name.npos);
+}
+
+TEST_CASE_FIXTURE(TornWrite, "a hole in another stream pushes no message out of a full one") {
+  make({.async = true}, "other");
+  const StreamId other = id;
+  make({.max_msgs = 2, .async = true});
+  for (int i = 0; i < 2; ++i) REQUIRE(append("job").ok());
+  settle();
+  REQUIRE(store->append(other, {.subject = "key", .payload = new_value}).ok());
+  REQUIRE(store->remove(id, {2, 2}, /*erase=*/false).ok());
+  REQUIRE(append("job").ok());
+  damage_and_restart(new_value);
+  CHECK(store->read(id, 1).is_found());
+}
+
+TEST_CASE_FIXTURE(TornWrite, "damage at the end of a synced batch is no hole") {
+  make({.async = true});
+  REQUIRE(append("key").ok());
+  REQUIRE(append("key", "the last record").ok());
+  settle();
+  REQUIRE(store->remove(id, {1, 1}, /*erase=*/false).ok());
+  damage_and_restart("the last record");
+  CHECK(messages() == 0);
+}
+
 TEST_CASE_FIXTURE(TornWrite, "an erased message is no hole, although the mark is lost") {
   make({});
   for (int i = 0; i < 2; ++i) REQUIRE(append("key", old_value).ok());
   REQUIRE(store->remove(id, {1, 1}, /*erase=*/true).ok());
   REQUIRE(store->remove(id, {2, 2}, /*erase=*/false).ok());
   REQUIRE(store->append(id, {.subject = "key", .payload = new_value, .needs_earlier = true}).ok());
-  settle();
-  store.reset();
-  vfs.bytes("mark").clear();
-  vfs.kill();
-  vfs.reboot();
-  open();
+  lose_mark_and_restart();
   CHECK(messages() == 1);
   CHECK(store->read(id, 3).is_found());
 }
@@ -179,19 +228,9 @@ TEST_CASE_FIXTURE(TornWrite, "a replaced value stays deleted if its successor wa
   REQUIRE(append("key", new_value).ok());
   SUBCASE("and then erased, although the mark is lost") {
     REQUIRE(store->remove(id, {2, 2}, /*erase=*/true).ok());
-    settle();
-    store.reset();
-    vfs.bytes("mark").clear();
+    lose_mark_and_restart();
   }
-  SUBCASE("and then damaged") {
-    settle();
-    store.reset();
-    std::string& bytes = vfs.bytes(SegmentFiles::data_name(1));
-    bytes.replace(bytes.find(new_value), 8, "damaged!");
-  }
-  vfs.kill();
-  vfs.reboot();
-  open();
+  SUBCASE("and then damaged") { damage_and_restart(new_value); }
   CHECK(messages() == 0);
 }
 
