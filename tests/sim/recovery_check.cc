@@ -224,10 +224,11 @@ void RecoveryCheck::check_missing(StreamId id, const ModelStream& known,
     // A rollup whose message was lost deletes nothing. A later deletion that covers the same
     // sequences still does.
     const auto by = known.messages.find(message.rolled_up_by);
-    // Sealing a segment syncs its rollups before the store reports them as durable. A flipped bit
+    // The store syncs a rollup before it reports it as written or durable. A flipped bit
     // can then destroy the message of a rollup that has taken effect.
     const bool damaged_later =
-        ending_.flipped && message.removed <= ending_.written && is_lost(id, message.rolled_up_by);
+        ending_.flipped && (message.removed <= ending_.written || ending_.has_unreported_sync) &&
+        is_lost(id, message.rolled_up_by);
     const bool in_vain = message.removed > sure_ && !message.removed_again && !damaged_later &&
                          by != known.messages.end() && by->second.removed == 0 &&
                          !stream.messages.contains(by->first);

@@ -14,10 +14,11 @@ namespace pipit::sim {
 struct Ending {
   enum class How : uint8_t { cut, killed, closed };  // cut: the power went
   How how = How::closed;
-  bool inside = false;              // killed in the middle of a write
-  uint64_t flip_cost = 1;           // the most messages that the flipped bit may take
-  bool flipped = false;             // then a bit was flipped, somewhere
-  Ticket written = 0, durable = 0;  // of the life that ended
+  bool inside = false;               // killed in the middle of a write
+  uint64_t flip_cost = 1;            // the most messages that the flipped bit may take
+  bool flipped = false;              // then a bit was flipped, somewhere
+  Ticket written = 0, durable = 0;   // of the life that ended
+  bool has_unreported_sync = false;  // the mark on the disk is newer than the report of `written`
   // Nothing stands behind what was written but zeros, so what a kill cuts is always known.
   bool fresh_files = false;
   bool keeps_ids = true;  // of what was deleted

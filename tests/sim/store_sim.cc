@@ -64,6 +64,7 @@ class Simulation final : public StoreListener {
   void written(Ticket through) override {
     if (through < written_) fail("written() went back");
     written_ = through;
+    reported_mark_ = mark_on(vfs_);
   }
   void durable(Ticket through) override {
     if (through < durable_ || through > written_) fail("durable() went back or ahead of written()");
@@ -100,6 +101,7 @@ class Simulation final : public StoreListener {
     fail(check.run());
     if (!fault_.empty()) return;
     model_ = std::move(check.recovered);
+    reported_mark_ = mark_on(vfs_);
     vfs_.before_change = [this] {
       if (below(12) == 0) try_ends();
     };
@@ -545,6 +547,10 @@ class Simulation final : public StoreListener {
     return ending;
   }
 
+  static std::string mark_on(SimVfs& disk) {
+    return std::ranges::count(disk.names(), SyncMark::kName) > 0 ? disk.bytes(SyncMark::kName) : "";
+  }
+
   // Lives that might follow if the power went now, or the process died: in each another part of
   // what was not synced is on the disk.
   void try_ends() {
@@ -559,6 +565,7 @@ class Simulation final : public StoreListener {
         disk.kill();
         end.inside = true;
       }
+      end.has_unreported_sync = mark_on(disk) == mark_on(vfs_) && mark_on(disk) != reported_mark_;
       // Not also where a failed sync has taken something: that would be two faults at once.
       if (below(4) == 0 && !has_failed_) flip_a_bit(disk, end);
       Deaf listener;
@@ -597,7 +604,7 @@ class Simulation final : public StoreListener {
   ClockSteps steps_{clock_, std::mt19937_64(random_)()};
   bool has_steps_ = false;
   bool stresses_blocks_ = false;  // all streams are compressed, and all deletions erase
-  bool was_set_ = false;  // the clock, which tells the store nothing of its steps
+  bool was_set_ = false;          // the clock, which tells the store nothing of its steps
   FileStoreOptions options_;
   std::unique_ptr<FileStore> store_;
   bool takes_backups_ = false;
@@ -609,6 +616,7 @@ class Simulation final : public StoreListener {
   std::vector<std::pair<StreamId, SequenceRange>> erased_;
   StoreModel model_;
   std::string fault_;
+  std::string reported_mark_;  // at the latest written()
   Ticket written_ = 0, durable_ = 0;
   Ending ended_;
   int64_t window_ns_ = 0;
