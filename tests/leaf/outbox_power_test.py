@@ -24,6 +24,9 @@ from tests.support.power_cut import PowerCutServer
 from tests.support.server_process import Missing, check, equal, tap, wait_until
 
 CUTS = int(os.environ.get("POWER_CUTS", "30"))
+# Each start leaves a small segment. Once there are enough to merge, most cuts strike that merge before the edge sends anything.
+CUTS_PER_STORE = 30
+LONG_LIVED_STORE_CUTS = 120
 
 
 class Sensor:
@@ -59,11 +62,11 @@ def until_off(near):
 
 
 @contextlib.contextmanager
-def edge_on_simulated_disk():
+def edge_on_simulated_disk(seed=SEED):
     with alone(JETSTREAM_HUB) as (far, line):
         there = NatsClient(far.ready().port())
         add_stream(there, "telemetry", subjects=["telemetry.>"], duplicate_window=int(FORGETS_S * 1e9))
-        with PowerCutServer(PIPIT, edge_config(line), SEED) as near:
+        with PowerCutServer(PIPIT, edge_config(line), seed) as near:
             near.wait_log(READY)
             yield near, far, there, line
 
@@ -86,12 +89,12 @@ def live_until_the_cut(near, line, sensor, dice):
         await_stream(here, "OUTBOX", messages=0)
 
 
-def test_power_cuts_in_front_of_any_write_or_sync():
-    print("# seed of the power cuts:", SEED)
-    dice = random.Random(SEED)
+def cut_one_store(seed: int, cuts: int) -> None:
+    print("# seed of the power cuts:", seed)
+    dice = random.Random(seed)
     sensor, struck = Sensor(dice), collections.Counter()
-    with edge_on_simulated_disk() as (near, far, there, line):
-        for _ in range(CUTS):
+    with edge_on_simulated_disk(seed) as (near, far, there, line):
+        for _ in range(cuts):
             near.cut()
             line.cut()
             let_the_hub_forget(far, there)
@@ -108,6 +111,12 @@ def test_power_cuts_in_front_of_any_write_or_sync():
         equal(sorted(set(sensor.acknowledged) - set(found)), [])
         check(found == sorted(set(found)), "doubled or out of order:", found)
         equal(state(near)["repeated"], 0)
+
+
+def test_power_cuts_in_front_of_any_write_or_sync():
+    cut_one_store(SEED, min(CUTS, LONG_LIVED_STORE_CUTS))
+    for done in range(LONG_LIVED_STORE_CUTS, CUTS, CUTS_PER_STORE):
+        cut_one_store(SEED + done, min(CUTS - done, CUTS_PER_STORE))
 
 
 def test_messages_in_flight_survive():
