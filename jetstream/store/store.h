@@ -230,7 +230,7 @@ class StoreListener {
 // misses none, however fast they are overwritten. An erased message is gone here, too.
 //
 // It holds back the space of what is deleted meanwhile, so it lives no longer than one answer. Called
-// by one thread at a time, and not after the end of the store; it may be destroyed later.
+// by one thread at a time. Destroy it before the store, whose byte counts its destructor updates.
 class Snapshot {
  public:
   virtual ~Snapshot() = default;

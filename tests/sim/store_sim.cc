@@ -88,7 +88,6 @@ class Simulation final : public StoreListener {
 
   void live() {
     vfs_.before_change = {};
-    backup_ = {};
     // Tickets begin anew with each life.
     written_ = durable_ = last_ticket_ = 0;
     if (is_mixed_ && !convert_to_format1(vfs_, [this] { return below(4) != 0; }))
@@ -148,16 +147,21 @@ class Simulation final : public StoreListener {
     }
     if (!fault_.empty()) return;
     if (end == 0) {
-      store_.reset();
+      destroy_store();
       ended_ = ending(Ending::How::cut);
       vfs_.power_cut();
       ++power_cuts_;
     } else if (end == 1 || !close()) {
-      store_.reset();
+      destroy_store();
       vfs_.kill();
       ended_ = ending(faults_ == 0 || dies_inside_ ? Ending::How::killed : Ending::How::cut);
       ended_.inside = dies_inside_;
     }
+  }
+
+  void destroy_store() {
+    backup_ = {};
+    store_.reset();
   }
 
   bool close() {
@@ -167,7 +171,7 @@ class Simulation final : public StoreListener {
     if (!closed && faults_ == 0 && vfs_.capacity == ~uint64_t{0}) fail("close failed");
     if (!closed) return false;
     if (durable_ != written_) fail("closed with something not durable");
-    store_.reset();
+    destroy_store();
     ended_ = ending(Ending::How::closed);
     vfs_.power_cut();
     ++power_cuts_;
