@@ -185,6 +185,10 @@ class Episode:
         for message in self.model.messages():
             if message.subject == subject:
                 self.model.remove(message.seq)
+        # As in nats-server, a consumer of only this subject moves to the end, past the deliveries of its earlier filters.
+        for consumer in self.model.origin.consumers.values():
+            if consumer.config["filter_subjects"] == [subject]:
+                consumer.pending.clear()
 
     def gap(self):
         self.api("STREAM.PURGE.FEED" if self.is_fed else "STREAM.PURGE.O", {"seq": self.model.origin.last_seq + GAP})
