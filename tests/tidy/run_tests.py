@@ -21,6 +21,7 @@ SLOTS_PER_CORE = 3  # most tests wait for much of their time
 BUSY = {"unit", "quick", "sim", *WEIGHING}
 WHOLE_CORE = {"interop", *COMPILING}  # a starved browser misses the expiry of its tokens
 TIMEOUT_FACTOR = 8  # limits only end what hangs: a sanitizer or a busy machine may take its time
+GRACE_S = 5  # between SIGTERM, on which doctest names the hanging case, and SIGKILL
 EXIT_SKIPPED = 77
 
 
@@ -43,9 +44,9 @@ def result_of(status: int, protocol: str, output: str) -> str:
     return "SKIP" if all(directive for _, directive in points) else "OK"
 
 
-def end_group(pid: int) -> None:
+def end_group(pid: int, how: signal.Signals = signal.SIGKILL) -> None:
     with suppress(ProcessLookupError, PermissionError):
-        os.killpg(pid, signal.SIGKILL)
+        os.killpg(pid, how)
 
 
 class Runner:
@@ -67,11 +68,14 @@ class Runner:
             process = subprocess.Popen(test["cmd"], cwd=test["workdir"] or self.build, env=environment,
                                        stdin=subprocess.DEVNULL, stdout=out, stderr=err, start_new_session=True)
             self._groups.add(process.pid)
-            alarm = threading.Timer(limit, end_group, [process.pid])
-            alarm.start()
+            alarms = [threading.Timer(limit, end_group, [process.pid, signal.SIGTERM]),
+                      threading.Timer(limit + GRACE_S, end_group, [process.pid])]
+            for alarm in alarms:
+                alarm.start()
             _, status, usage = os.wait4(process.pid, 0)
             process.returncode = os.waitstatus_to_exitcode(status)
-            alarm.cancel()
+            for alarm in alarms:
+                alarm.cancel()
             end_group(process.pid)
             self._groups.discard(process.pid)
             out.seek(0)

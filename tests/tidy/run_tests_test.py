@@ -40,6 +40,11 @@ class TheRunner(unittest.TestCase):
         self.assertEqual({name: result["result"] for name, result in results.items()},
                          {test["name"]: expected for test, expected in cases})
 
+    def test_a_hanging_test_gets_sigterm_before_sigkill(self):
+        results = self.run_all([entry("sleep 600", timeout=0.01), entry("trap '' TERM; sleep 600", timeout=0.1)])
+        self.assertIn("exit status -15", results["sleep 600"]["stderr"])
+        self.assertEqual([result["result"] for result in results.values()], ["TIMEOUT"] * 2)
+
     def test_a_missing_tool_fails_where_tools_are_installed(self):
         for test, expected in [(entry("echo 1..2; echo ok 1; echo 'ok 2 # SKIP valgrind is not installed'"), "FAIL"),
                                (entry("echo '1..0 # SKIP there is no nats-server'"), "FAIL"),
