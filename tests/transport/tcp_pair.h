@@ -41,10 +41,16 @@ struct TcpPair {
     sockaddr_in address = loopback(0);
     socklen_t size = sizeof address;
     bind(listener, reinterpret_cast<sockaddr*>(&address), size);
-    listen(listener, 1);
+    listen(listener, SOMAXCONN);
     getsockname(listener, reinterpret_cast<sockaddr*>(&address), &size);
     client = connect_to(ntohs(address.sin_port));
-    server = accept4(listener, nullptr, nullptr, SOCK_NONBLOCK | SOCK_CLOEXEC);
+    getsockname(client, reinterpret_cast<sockaddr*>(&address), &size);
+    // A client of another test may still be reconnecting to an earlier owner of this port.
+    for (sockaddr_in peer{};; close(server)) {
+      server = accept4(listener, reinterpret_cast<sockaddr*>(&peer), &size,
+                       SOCK_NONBLOCK | SOCK_CLOEXEC);
+      if (server < 0 || peer.sin_port == address.sin_port) break;
+    }
     close(listener);
   }
   ~TcpPair() { close_client(); }
@@ -120,7 +126,10 @@ inline void run_until(Loop& loop, const std::function<bool()>& done) {
 inline int turns_within(Loop& loop, int ms) {
   bool over = false;
   int turns = 0;
-  loop.set_timer([&] { over = true; });
+  loop.set_timer([&] {
+    over = true;
+    uv_stop(loop.uv());  // an overdue timer fires before the poll, which would then wait forever
+  });
   loop.arm_timer(ms);
   while (!over) {
     uv_run(loop.uv(), UV_RUN_ONCE);
