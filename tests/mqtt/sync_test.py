@@ -13,7 +13,7 @@ import sys
 from concurrent.futures import ThreadPoolExecutor
 
 from tests.mqtt.device import CONNACK, PUBACK, PUBCOMP, PUBLISH, PUBREC, PUBREL, SUBACK, UNSUBACK, Message, packet, text
-from tests.mqtt.home import STORE, Home, run_cases
+from tests.mqtt.home import STORE, Home, payloads, run_cases
 from tests.support.server_process import check, equal, wait_until
 from tests.support.slow_disk import SlowDisk
 
@@ -104,6 +104,40 @@ def case_a_kill_before_pubcomp_leaves_one_copy_in_a_stream_with_mqtt_ack():
         home.launch()
         home.keeper("hub").release(7)
         equal(home.stored("X"), 1)
+
+
+def is_ignored(probe):
+    probe.publish("echo", "x", qos=1, wait=False)
+    return not probe.waiting()
+
+
+def case_a_stop_lets_no_message_with_qos_0_overtake_one_that_is_repeated_later():
+    with Gated() as home:
+        home.keeper("absent").subscribe("queued", qos=1)
+        lamp, probe, writer, bystander = (home.device() for _ in range(4))
+        lamp.subscribe("x")
+        probe.subscribe("echo")
+        check(not is_ignored(probe))
+        plugs = {name: home.keeper(name) for name in ("qos1", "qos2", "unreleased", "resumed")}
+        for name in ("unreleased", "resumed"):
+            plugs[name].send(publish(0x34, "x"))
+            plugs[name].expect(PUBREC)
+        plugs["resumed"] = home.keeper("resumed")
+        ignored = {"qos1": publish(0x32, "x"), "qos2": publish(0x34, "x"), "resumed": packet(0x62, b"\0\7")}
+        with home.shut():
+            writer.send(publish(0x32, "queued"))  # the stop waits for its PUBACK
+            home.stay_silent(writer)
+            home.send(signal.SIGTERM)
+            wait_until(lambda: is_ignored(probe))
+            for name, plug in plugs.items():
+                plug.send(ignored.get(name, b""))
+                plug.publish("x", name)
+                plug.waiting()
+            bystander.publish("x", "bystander")
+            bystander.waiting()
+            equal(payloads(lamp.waiting()), [b"bystander"])
+        equal(lamp.read(), None)
+        equal(home.end()[0], 0)
 
 
 def case_a_retained_message_and_its_removal():

@@ -141,7 +141,10 @@ void MqttConnection::on_acknowledgement(Packet type, std::string_view body) {
     return fail(why, "invalid acknowledgement packet");
   if (type == Packet::pubrel) {
     // A stopping server might store the message and close before its PUBCOMP.
-    if (service_.refuses_publishes() && qos2().is_unpublished(ack.packet_id)) return;
+    if (service_.refuses_publishes() && qos2().is_unpublished(ack.packet_id)) {
+      ignores_publishes_ = true;
+      return;
+    }
     return qos2().release(ack.packet_id);
   }
   if (type == Packet::pubrec && !is_error(ack.reason)) return on_pubrec(ack.packet_id);

@@ -234,6 +234,8 @@ class MqttConnection final : public SocketEndpoint<MqttConnection>,
   bool has_spoken_ : 1 = false;     // the client has sent at least one byte
   bool sends_will_ : 1 = false;     // it closes, and the will is due
   bool awaits_end_ : 1 = false;     // after DISCONNECT, the client closes the connection
+  // The server stops, and leaves one of this client's messages to its next connection.
+  bool ignores_publishes_ : 1 = false;
 };
 
 }  // namespace pipit::mqtt

@@ -32,6 +32,8 @@ class Qos2Publishes {
   bool contains(uint16_t packet_id) { return received().contains(packet_id); }
   // True if the message has been received, but not routed yet.
   bool is_unpublished(uint16_t packet_id);
+  // True if a later message has to call publish_unreleased() first.
+  bool has_unreleased() const { return !unreleased_.empty(); }
   // True while a PUBREC or PUBCOMP depends on a write in progress.
   bool awaits_store();
   // Closes the connection if there is no room for the message.
