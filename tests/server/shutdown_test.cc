@@ -308,6 +308,12 @@ TEST_CASE("a server on the host's loop can be destroyed in each turn of its stop
 }
 
 #if PIPIT_MQTT
+// Returns when the server has read all earlier packets of the device.
+void ping(ThreeReactors& host, Talk& device) {
+  device.say("\xc0\0"s);
+  REQUIRE(device.hears(host, "\xd0\0"s));
+}
+
 TEST_CASE(
     "a stop sends the PUBACK of what it stores, ignores a later PUBLISH, and stores the will") {
   const TempDir folder;
@@ -328,16 +334,18 @@ TEST_CASE(
     const auto publish = [&](char packet_id) {
       device.say("\x33\6\0\1S\0"s + packet_id + 'x');  // retained, with QoS 1
       device.say("\x30\6\0\4read"s);
-      client.expect("MSG read");
+      ping(host, device);
     };
     const HeldDisk disk;
     publish(1);
+    client.expect("MSG read");
     host.server->stop([] {});
     client.expect(kPullEnded);
     publish(2);
     HeldDisk::release();
     REQUIRE(device.sees_the_end(host));
     CHECK(device.heard() == "\x40\2\0\1"s);
+    CHECK(client.rest().find("MSG read") == std::string::npos);  // it would overtake the second
   }
   expect_after_restart(folder, "STREAM.INFO.S", "\"messages\":2,");
 }
@@ -370,10 +378,11 @@ TEST_CASE("a stop sends the PUBCOMP of what it stores, and ignores a later PUBRE
     // Outside a stop, either of these packets would publish the second message.
     device.say("\x62\2\0\2"s);
     device.say("\x30\6\0\4read"s);
-    client.expect("MSG read");
+    ping(host, device);
     HeldDisk::release();
     REQUIRE(device.sees_the_end(host));
     CHECK(device.heard() == "\x70\2\0\1"s);
+    CHECK(client.rest().find("MSG read") == std::string::npos);  // it would overtake the second
   }
   expect_after_restart(folder, "STREAM.INFO.S", "\"messages\":1,");
 }
