@@ -69,6 +69,9 @@ def bound_consumers(home, subject):
 
 def crosses(source, target, root):
     """Client ids contain `root`: two nats-servers mix up the QoS 2 state of clients with the same id."""
+    if target.binary == genuine_server():
+        # If one of two subscribers leaves while its link is being set up, it can withdraw the interest of both.
+        wait_until(lambda: link_interest(target))
     present, absent = target.device("present-" + root), target.keeper("absent-" + root)
     for device in (present, absent):
         device.subscribe(f"{root}/q/+", qos=2)
