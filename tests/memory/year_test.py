@@ -43,6 +43,7 @@ DISK_LIMIT = 16 * MB
 HOME = {"user": "home", "pass": "secret"}
 REMOVED_ACCOUNT = 1400  # the bytes that it keeps until the next start, by docs/OPERATING.md
 EMPTY_MARGINS = {"allocated": MB, "reported": MB, "files": 24, "disk": DISK_LIMIT // 2}  # above the start
+SECOND_YEAR_MARGINS = EMPTY_MARGINS | {"allocated": MB + DAYS * REMOVED_ACCOUNT}
 Figures = dict[str, int]
 
 
@@ -256,7 +257,7 @@ def first_year(server: ServerProcess, heap: HeapProbe, start: Figures, resident:
 def second_year(server: ServerProcess, heap: HeapProbe, start: Figures, resident: list[int]) -> None:
     live(server, heap, range(DAYS, 2 * DAYS), resident)
     delete_everything(server)
-    await_within(server, heap, start, EMPTY_MARGINS | {"allocated": MB + DAYS * REMOVED_ACCOUNT})
+    await_within(server, heap, start, SECOND_YEAR_MARGINS)
 
 
 def resident_memory_levels_off(resident: list[int]) -> None:
@@ -269,9 +270,10 @@ def resident_memory_levels_off(resident: list[int]) -> None:
 
 
 def a_leak_is_detected(server: ServerProcess, heap: HeapProbe, start: Figures) -> None:
+    """Uses the margins that the last year has just met, so that only the leak can exceed them."""
     heap.leak(MB)
     now = figures(server, heap)
-    check("allocated" in exceeded(now, start, EMPTY_MARGINS), now, "after", start)
+    check("allocated" in exceeded(now, start, SECOND_YEAR_MARGINS if ARGS.full else EMPTY_MARGINS), now, "after", start)
 
 
 def main() -> None:
