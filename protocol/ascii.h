@@ -18,6 +18,13 @@ inline std::string lowered(std::string_view text) {
   return out;
 }
 
+// Appends "%XX", with upper-case digits.
+inline void append_percent_escape(std::string& out, char c) {
+  constexpr std::string_view kDigits = "0123456789ABCDEF";
+  const auto byte = static_cast<unsigned char>(c);
+  out += {'%', kDigits[byte >> 4U], kDigits[byte & 0x0fU]};
+}
+
 inline constexpr std::string_view kWhitespace = " \t\r\n\v\f";
 
 // The text without whitespace at its ends.

@@ -4,8 +4,8 @@ protocol_sources = files('api_subjects.cc', 'base64.cc', 'errors.cc', 'header_ed
   'json_reader.cc', 'json_syntax.cc', 'json_writer.cc',
   'leaf/leaf_parser.cc', 'leaf/leaf_writer.cc', 'mqtt/packet.cc', 'mqtt/packets.cc', 'mqtt/properties.cc',
   'mqtt/topics.cc', 'mqtt/writer.cc', 'parser.cc', 'peer_time.cc', 'rfc3339.cc', 'sender_headers.cc', 'sha256.cc',
-  'short_hash.cc', 'sorted_subjects.cc', 'stored_headers.cc', 'subject.cc', 'subject_transform.cc', 'utf8.cc',
-  'writer.cc')
+  'short_hash.cc', 'sorted_subjects.cc', 'stored_headers.cc', 'subject.cc', 'subject_bytes.cc',
+  'subject_transform.cc', 'utf8.cc', 'writer.cc')
 # These run once for each connection, or on request.
 protocol_cold = files('connect_info.cc', 'credentials_file.cc', 'decimal.cc', 'figure_text.cc', 'go_duration.cc', 'jetstream/api_errors.cc', 'jetstream/api_requests.cc',
   'jetstream/error_cause.cc', 'leaf/leaf_hello.cc', 'message_ids.cc', 'message_json.cc', 'permit.cc', 'quote.cc', 'time_zone.cc')

@@ -7,6 +7,7 @@
 
 #include "protocol/ascii.h"
 #include "protocol/limits.h"
+#include "protocol/subject_bytes.h"
 
 namespace pipit::proto {
 namespace {
@@ -194,6 +195,7 @@ template <bool kWithHeaders>
   args_.size = size.value;
   args_.header_size_text = header_size_text;
   args_.header_size = header_size;
+  args_.has_carriage_return = false;
   return static_cast<size_t>(line_end + 2 - start);
 }
 
@@ -291,6 +293,7 @@ bool Parser::read_arguments(Event verb, std::string_view text) {
       args_.header_size_text = {};
       args_.header_size = 0;
       args_.size_text = words.last();
+      args_.has_carriage_return = has_carriage_return(text);
       return read_size(args_.size_text, args_.size);
     }
     case Event::hpub: {
@@ -300,6 +303,7 @@ bool Parser::read_arguments(Event verb, std::string_view text) {
       args_.reply = words.count() == 4 ? words[1] : std::string_view();
       args_.header_size_text = words[words.count() - 2];
       args_.size_text = words.last();
+      args_.has_carriage_return = has_carriage_return(text);
       return read_size(args_.header_size_text, args_.header_size) &&
              read_size(args_.size_text, args_.size) && args_.header_size <= args_.size;
     }

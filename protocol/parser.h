@@ -50,6 +50,7 @@ struct Args : Message {
   std::string_view text;
   uint64_t max = 0;
   bool has_max = false;
+  bool has_carriage_return = false;  // pub, hpub: in the subject or the reply subject
 };
 
 class Parser {

@@ -66,6 +66,13 @@ void append_quoted(std::string& out, std::string_view text) {
   out += '"';
 }
 
+std::string abridged(std::string_view text) {
+  size_t size = 200;
+  if (text.size() <= size) return std::string(text);
+  while (size > 0 && (static_cast<unsigned char>(text[size]) & 0xC0U) == 0x80) --size;
+  return std::string(text.substr(0, size)) + "...";
+}
+
 std::string quoted(std::string_view text) {
   std::string out;
   append_quoted(out, text);

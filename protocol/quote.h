@@ -9,6 +9,8 @@ namespace pipit::proto {
 // In double quotes.
 std::string quoted(std::string_view text);
 void append_quoted(std::string& out, std::string_view text);
+// Returns `text`, or its first 200 bytes and "..." if it is longer. For names in log lines.
+std::string abridged(std::string_view text);
 // What stands between quotes of the kind `quote`.
 void append_escaped(std::string& out, std::string_view text, char quote = '"');
 

@@ -8,6 +8,7 @@
 #include "protocol/permit.h"
 #include "protocol/reserved_tokens.h"
 #include "protocol/subject.h"
+#include "protocol/subject_bytes.h"
 
 namespace pipit::proto {
 namespace {
@@ -118,7 +119,7 @@ std::string BoundedUser::header_value_of(std::string_view identity, int64_t max_
 }
 
 bool BoundedUser::may_send_to(std::string_view subject) const {
-  if (!is_valid_subject(subject)) return false;
+  if (!is_valid_subject(subject) || !is_portable_subject(subject)) return false;
   const std::string unreserved = std::string(kAnyUnreserved).append(after_unreserved(subject));
   for (std::string_view rest = reply; !rest.empty();) {
     const std::string_view pattern = rest.substr(1, rest.find(' ', 1) - 1);

@@ -1,5 +1,7 @@
 #include "protocol/utf8.h"
 
+#include <algorithm>
+
 #include "pipit/result.h"
 
 namespace pipit::proto {
@@ -24,6 +26,19 @@ size_t utf8_sequence_size(std::string_view text) {
     return continues(1, low, high) && continues(2) && continues(3) ? 4 : 0;
   }
   return 0;
+}
+
+bool is_utf8(std::string_view text) {
+  while (!text.empty()) {
+    const auto* const odd =
+        std::ranges::find_if(text, [](char c) { return static_cast<unsigned char>(c) >= 0x80; });
+    text.remove_prefix(static_cast<size_t>(odd - text.begin()));
+    if (text.empty()) return true;
+    const size_t size = utf8_sequence_size(text);
+    if (size == 0) return false;
+    text.remove_prefix(size);
+  }
+  return true;
 }
 
 uint32_t decode_utf8(std::string_view sequence) {

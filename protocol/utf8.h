@@ -9,6 +9,7 @@ namespace pipit::proto {
 
 // Bytes of the sequence at the front of `text`; 0 if there is no valid one. Requires: not empty.
 size_t utf8_sequence_size(std::string_view text);
+bool is_utf8(std::string_view text);
 
 // The character of a whole valid sequence.
 uint32_t decode_utf8(std::string_view sequence);

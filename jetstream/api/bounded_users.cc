@@ -10,6 +10,7 @@
 #include "protocol/permit.h"
 #include "protocol/quote.h"
 #include "protocol/sender_headers.h"
+#include "protocol/subject_bytes.h"
 
 namespace pipit::js {
 namespace {
@@ -95,6 +96,10 @@ std::optional<ApiError> bound_consumer(std::string_view headers, std::string_vie
     return not_permitted("a user without an identity may not create consumers");
   if (config.is_durable() || !config.is_counted())
     return not_permitted("this user may create only ephemeral consumers");
+  // The name becomes a part of the subjects of advisories and acknowledgements.
+  if (!proto::is_portable_reply(config.name))
+    return not_permitted(
+        "consumer names of this user must not contain control characters or spaces");
   const auto is_too_long = [](int64_t wait_ns) { return wait_ns > kLongestAckWaitNs; };
   if (is_too_long(config.ack_wait_ns) || std::ranges::any_of(config.backoff_ns, is_too_long))
     return not_permitted("ack_wait and backoff of this user are limited to one hour");

@@ -4,6 +4,7 @@
 
 #include "protocol/ascii.h"
 #include "protocol/limits.h"
+#include "protocol/subject_bytes.h"
 
 namespace pipit::proto {
 namespace {
@@ -124,6 +125,7 @@ bool LeafParser::read_message(std::string_view rest, bool with_headers) {
   Message& m = args_.message;
   m = {};
   args_.groups = {};
+  args_.has_carriage_return = !of_client_ && has_carriage_return(rest);
   m.subject = first_word(rest);
   m.size_text = last_word(rest);
   if (with_headers) m.header_size_text = last_word(rest);

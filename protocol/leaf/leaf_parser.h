@@ -40,15 +40,16 @@ enum class LeafEvent : uint8_t {
 
 // The arguments of the latest event, as views into the bytes passed to next().
 struct LeafArgs {
-  Message message;           // message; payload_pending: without its payload
-  uint32_t size = 0;         // of the payload, headers included; also while it is pending
-  std::string_view groups;   // a message's queue groups, separated by spaces
-  std::string_view sid;      // of a message for a client
-  std::string_view subject;  // interest, no_interest
-  std::string_view queue;    // empty: plain subscribers
-  uint32_t weight = 0;       // interest of a queue group: its members; at least 1
-  std::string_view text;     // info, connect: JSON; err: with its quotes
-  bool too_long = false;     // fault: the line is longer than allowed
+  Message message;                   // message; payload_pending: without its payload
+  uint32_t size = 0;                 // of the payload, headers included; also while it is pending
+  std::string_view groups;           // a message's queue groups, separated by spaces
+  std::string_view sid;              // of a message for a client
+  std::string_view subject;          // interest, no_interest
+  std::string_view queue;            // empty: plain subscribers
+  uint32_t weight = 0;               // interest of a queue group: its members; at least 1
+  std::string_view text;             // info, connect: JSON; err: with its quotes
+  bool too_long = false;             // fault: the line is longer than allowed
+  bool has_carriage_return = false;  // message of a leaf link: anywhere in its arguments
 };
 
 class LeafParser {

@@ -6,6 +6,7 @@
 #include <utility>
 
 #include "pipit/result.h"
+#include "protocol/ascii.h"
 #include "protocol/mqtt/packet.h"
 
 namespace pipit::proto::mqtt {
@@ -87,7 +88,6 @@ bool unescape(std::string_view token, std::string& level) {
 }
 
 std::string with_percents(std::string_view token) {
-  constexpr std::string_view kDigits = "0123456789ABCDEF";
   const bool text = is_text(token);
   const bool wildcard = token == "*" || token == ">";
   std::string level;
@@ -95,13 +95,10 @@ std::string with_percents(std::string_view token) {
     const auto byte = static_cast<uint8_t>(c);
     const bool odd =
         c == '%' || c == '/' || c == '+' || c == '#' || byte < ' ' || byte == 0x7f || wildcard;
-    if (!odd && (text || byte < 0x80)) {
+    if (!odd && (text || byte < 0x80))
       level += c;
-      continue;
-    }
-    level += '%';
-    level += kDigits[byte >> 4];
-    level += kDigits[byte & 0x0f];
+    else
+      append_percent_escape(level, c);
   }
   return level;
 }

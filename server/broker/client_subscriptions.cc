@@ -4,6 +4,7 @@
 
 #include "protocol/errors.h"
 #include "protocol/subject.h"
+#include "protocol/subject_bytes.h"
 #include "protocol/to_size.h"
 #include "server/broker/endpoint.h"
 #include "server/broker/reactor.h"
@@ -31,7 +32,7 @@ SubscribeError ClientSubscriptions::check_limits(std::string_view subject) const
 SubscribeError ClientSubscriptions::check_texts(std::string_view subject, std::string_view group,
                                                 std::string_view sid) const {
   if (subject.size() > kMaxText || group.size() > kMaxText || sid.size() > kMaxText ||
-      !proto::is_valid_subject(subject))
+      !proto::is_valid_subject(subject) || proto::has_carriage_return(group))
     return {SubscribeError::Kind::invalid, std::string(proto::err::kInvalidSubject)};
   // An admitted client always gets enough subscriptions to make requests.
   constexpr size_t kGrantedSubscriptions = 2;

@@ -3,6 +3,7 @@
 #include <utility>
 
 #include "protocol/quote.h"
+#include "protocol/subject_bytes.h"
 #include "server/broker/broker.h"
 #include "server/broker/front_subjects.h"
 #include "server/broker/link_id.h"
@@ -183,8 +184,13 @@ bool Endpoint::serve_request(const proto::Message& message) {
 }
 
 bool Endpoint::refuse_as_sender(const proto::Message& message) {
-  if (sender_rules_.any == 0) return false;
   const MessageSender from = sender();
+  if (!from.unreadable_error(message).empty()) {
+    count_violation(proto::portable_subject(message.subject));
+    refuse_publish(message, false);
+    return true;
+  }
+  if (sender_rules_.any == 0) return false;
   if (!message.reply.empty() && !from.may_reply_to(message.reply)) {
     count_violation(message.reply);
     refuse_publish(message, false);

@@ -246,10 +246,10 @@ class Endpoint : private Pauses::Reader {
   inline const HeldMessage* mapped(const proto::Message& message, const net::SlabRef& slab);
   enum class Refusal : uint8_t { none, no_right, reserved_name };
   inline Refusal check_subjects(const proto::Message& message, bool by_wire);
-  // True: its sender rules forbid the reply subject or a header, and the message was refused.
+  // True: its sender rules forbid a subject or a header, and the message was refused.
   bool refuse_as_sender(const proto::Message& message);
   virtual void accept_publish() {}
-  // Sends the client an error. `by_rights`: it may not publish there; otherwise a name in the message is reserved.
+  // Sends the client an error. `by_rights`: it may not publish there; otherwise a name in the message is reserved or unreadable.
   virtual void refuse_publish(const proto::Message&, [[maybe_unused]] bool by_rights) {}
   // Sends the client an error, because it may not send the header `name` with this value.
   virtual void refuse_header(const proto::Message& message,

@@ -1,5 +1,6 @@
 #include "server/broker/message_sender.h"
 
+#include <algorithm>
 #include <cstddef>
 #include <optional>
 #include <string>
@@ -7,18 +8,23 @@
 #include <utility>
 
 #include "protocol/ascii.h"
+#include "protocol/errors.h"
 #include "protocol/header_edit.h"
 #include "protocol/headers.h"
 #include "protocol/jetstream/ack_subject.h"
 #include "protocol/jetstream/expected_id.h"
 #include "protocol/jetstream/outbox_batch.h"
+#include "protocol/limits.h"
 #include "protocol/permit.h"
 #include "protocol/sender_headers.h"
+#include "protocol/subject_bytes.h"
+#include "protocol/utf8.h"
 #include "server/accounts/bounded_requests.h"
 #include "server/accounts/sender_settings.h"
 #include "server/broker/broker.h"
 #include "server/broker/endpoint.h"
 #include "server/broker/reactor.h"
+#include "server/broker/reserved_names.h"
 #include "transport/loop.h"
 
 namespace pipit {
@@ -32,6 +38,11 @@ constexpr std::string_view kSchedulerHeader = "Nats-Scheduler",
 constexpr std::string_view kExpectedSubjectHeader = "Nats-Expected-Last-Subject-Sequence-Subject";
 // An outbox reads from this header which of its messages the hub has, and would not send those again.
 constexpr std::string_view kOutboxMarkHeader = "Pipit-Outbox";
+
+// A consumer's delivery adds a deliver subject and an acknowledgement subject, and still has to cross a leaf link.
+constexpr size_t kMaxVisitorNames = proto::kMaxLeafLine - 1024;
+// A responder's line also holds two sizes. The server closes a responder whose line exceeds max_control_line.
+constexpr size_t kResponseSizes = 2 * (1 + proto::kMaxSizeDigits);
 
 // An invalid header line stops the JavaScript client's reader, and makes the Go client drop all headers.
 bool has_valid_name(std::string_view line) {
@@ -50,9 +61,20 @@ std::string block_of_lines(std::string_view headers, const Predicate& keeps) {
   return block.append(proto::kHeaderEnd);
 }
 
-// False for a publisher whose only rule is its rate: its headers stay as they are.
-bool is_checked(const SenderRules& rules, const PermissionSet* rights) {
-  return rules.is_named || (rights != nullptr && rights->bounds_replies());
+// True if `line`, a version line with a status, has three digits, and then at most a description in printable ASCII.
+bool is_portable_status(std::string_view line) {
+  constexpr size_t kCodeSize = 3;
+  const std::string_view status = line.substr(line.find(' ') + 1);
+  return status.size() >= kCodeSize &&
+         std::ranges::all_of(status.substr(0, kCodeSize), proto::is_digit) &&
+         (status.size() == kCodeSize || status[kCodeSize] == ' ') &&
+         std::ranges::all_of(status, [](char c) { return c >= ' ' && c < '\x7f'; });
+}
+
+void remove_unportable_status(std::string& block) {
+  const std::string_view line = std::string_view(block).substr(0, block.find('\r'));
+  if (const size_t space = line.find(' '); space != line.npos && !is_portable_status(line))
+    block.erase(space, line.size() - space);
 }
 
 // Writes the sender's permit for `subject` into the header `name`. False: it needs none.
@@ -82,19 +104,49 @@ SenderRules MessageSender::renew_rules(SenderSettings own, bool is_closing) cons
     broker.permits.remove(publisher);
   SenderRules now;
   now.is_named = own.is_named || port_names_senders(options, way);
-  now.any = is_checked(now, rights) || publisher->publish_rate().any() ? 1 : 0;
+  const bool becomes_visitor = now.is_named || has_reply_list();
+  now.any = becomes_visitor || publisher->publish_rate().any() ? 1 : 0;
   // A visitor may log in as a leaf node unless these have users of their own.
   const bool trusts_leaves = options.leafnodes.trust_sender_header || options.leafnodes.rooms;
-  now.is_trusted = own.is_trusted || (is_leaf() && trusts_leaves && !is_checked(now, rights));
+  now.is_trusted = own.is_trusted || (is_leaf() && trusts_leaves && !becomes_visitor);
   // Only the answer of on_login shows that the program uses the header.
   if ((own.is_named || own.is_trusted) && options.on_login != nullptr && !account.guards_senders())
     broker.accounts.guard_senders_of(account);
   return now;
 }
 
+// The errors are permissions violations, because some clients close their connection for good after any other.
+std::string MessageSender::unreadable_error(const proto::Message& message) const {
+  const auto in_subject = [&message](const char* cause) {
+    return proto::err::publish_violation(message.subject) + ": the subject " + cause;
+  };
+  const auto in_reply = [&message](const char* cause) {
+    return proto::err::reply_violation(message.reply) + ": the reply subject " + cause;
+  };
+  if (proto::has_carriage_return(message.subject)) return in_subject("contains a carriage return");
+  if (proto::has_carriage_return(message.reply)) return in_reply("contains a carriage return");
+  if (!is_visitor()) return {};
+  if (!proto::is_portable_subject(message.subject) || !proto::is_portable_subject(message.to))
+    return in_subject("contains a control character or invalid UTF-8");
+  if (!proto::is_portable_reply(message.reply))
+    return in_reply("contains a control character, a space or invalid UTF-8");
+  if (!message.to.empty()) return {};  // a link passes on a stored message
+  if (!message.reply.empty() &&
+      message.reply.size() + kResponseSizes > reactor.settings().options.max_control_line)
+    return in_reply("is too long for a response within max_control_line");
+  if (message.subject.size() + message.reply.size() > kMaxVisitorNames)
+    return in_subject("exceeds 63 KiB");
+  return {};
+}
+
+std::string MessageSender::name_error(const proto::Message& message) const {
+  const std::string error = unreadable_error(message);
+  return error.empty() ? reserved_name_error(message.subject, message.reply) : error;
+}
+
 bool MessageSender::may_reply_to(std::string_view subject) const {
   // A hub lets a marked batch from any link bypass `allow_batched`. A leaf node's batches may come from its outbox.
-  if (is_checked(rules, rights) && !is_leaf() && js::is_outbox_batch(subject)) return false;
+  if (is_visitor() && !is_leaf() && js::is_outbox_batch(subject)) return false;
   return !has_reply_list() || rights->may_reply_to(subject);
 }
 
@@ -102,21 +154,22 @@ std::optional<std::string> MessageSender::rewrite_headers(std::string_view heade
   const bool drops_sender = !rules.is_trusted && (rules.is_named || account.guards_senders());
   // A leaf node writes this header for its own clients, who would escape their restrictions without it.
   const bool drops_requester = has_reply_list() || (drops_sender && !is_leaf());
-  const bool is_visitor = is_checked(rules, rights);
-  if (!is_visitor && !(drops_sender && proto::may_name_sender(headers))) return std::nullopt;
+  if (!is_visitor() && !(drops_sender && proto::may_name_sender(headers))) return std::nullopt;
 
   bool has_sender = false;
   std::string block = block_of_lines(headers, [&](const proto::LenientHeaders& line) {
-    if (is_visitor && (line.is(js::kVisitorHeader) || (!is_leaf() && line.is(kOutboxMarkHeader))))
+    if (is_visitor() && (!proto::is_utf8(line.line()) || line.is(js::kVisitorHeader) ||
+                         (!is_leaf() && line.is(kOutboxMarkHeader))))
       return false;
     const bool is_sender = line.is(proto::kSenderHeader);
     const bool is_requester = line.is(proto::kRequesterHeader) || line.is(proto::kPermitHeader);
     has_sender |= is_sender && !drops_sender;
     return is_sender ? !drops_sender : !(drops_requester && is_requester);
   });
+  if (is_visitor()) remove_unportable_status(block);
   if (rules.is_named && !has_sender && !identity.empty())
     proto::append_header(block, proto::kSenderHeader, identity);
-  if (is_visitor && js::mentions_expected_id(block))
+  if (is_visitor() && js::mentions_expected_id(block))
     proto::append_header(block, js::kVisitorHeader, "1");
   if (block == proto::kHeaderBegin) block.clear();
   if (block == headers) return std::nullopt;
@@ -124,7 +177,7 @@ std::optional<std::string> MessageSender::rewrite_headers(std::string_view heade
 }
 
 std::string_view MessageSender::forbidden_header(const proto::Message& message) const {
-  if (!is_checked(rules, rights)) return {};
+  if (!is_visitor()) return {};
   const std::string_view headers = message.headers();
   // A leaf node also sends stored messages. The link to the cluster distinguishes those from publishes.
   if (const auto& reaches_cluster = reactor.broker().reaches_cluster;
@@ -135,9 +188,10 @@ std::string_view MessageSender::forbidden_header(const proto::Message& message) 
     const std::string_view value = lines.value();
     if (value.empty()) continue;
     if (lines.is(kRollupHeader) && proto::lowered(value) == "all") return kRollupHeader;
-    if (rights == nullptr) continue;
     for (const std::string_view name : proto::kDestinationHeaders)
-      if (lines.is(name) && !may_reply_to(value)) return name;
+      if (lines.is(name) && (!proto::is_portable_subject(value) || !may_reply_to(value)))
+        return name;
+    if (rights == nullptr) continue;
     if (lines.is(kSchedulerHeader) && !rights->may_publish(value)) return kSchedulerHeader;
     if (lines.is(kScheduleSourceHeader) && !rights->may_read(value)) return kScheduleSourceHeader;
     if (lines.is(kExpectedSubjectHeader) && !rights->may_publish(value) && !rights->may_read(value))

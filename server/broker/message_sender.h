@@ -1,5 +1,6 @@
 // MessageSender: the rules for one publisher's headers and reply subjects. It writes and removes the header Pipit-User
 // (User::sender_header), and checks the subjects to which the publisher can make others send (Permissions::reply).
+// A publisher with either setting is a *visitor*: every official client must be able to read its messages.
 //
 // Endpoint::sender() makes one for the moment: it is valid until the publisher's login, rights or account change.
 // Used on the thread of its reactor.
@@ -34,6 +35,13 @@ struct MessageSender {
   // Returns the rules by its login's settings `own` and those of the server, and updates its entry in Broker::permits.
   SenderRules renew_rules(SenderSettings own, bool is_closing) const;
 
+  // False for a publisher whose only rule is its rate.
+  bool is_visitor() const { return rules.is_named || has_reply_list(); }
+
+  // Returns the error for a message whose subjects could make a receiver misread it, or else an empty string.
+  std::string unreadable_error(const proto::Message& message) const;
+  // The error for a message that was refused for an unreadable or reserved name.
+  std::string name_error(const proto::Message& message) const;
   bool may_reply_to(std::string_view subject) const;
   // Returns the name of a header in `message` that this publisher may not send, or an empty view.
   std::string_view forbidden_header(const proto::Message& message) const;

@@ -189,9 +189,9 @@ void InprocClient::send(const proto::Message& message, const net::SlabRef& slab)
 }
 
 void InprocClient::refuse_publish(const proto::Message& message, bool by_rights) {
-  report_failure({Errc::denied, 0, "Client::publish",
-                  by_rights ? proto::err::publish_violation(message.subject)
-                            : reserved_name_error(message.subject, message.reply)});
+  report_failure(
+      {Errc::denied, 0, "Client::publish",
+       by_rights ? proto::err::publish_violation(message.subject) : sender().name_error(message)});
 }
 
 void InprocClient::subscribe(const std::shared_ptr<SubscriptionState>& state) {

@@ -240,8 +240,8 @@ SubscribeError SocketClient::subscribe_and_log(std::string_view subject, std::st
 }
 
 void SocketClient::refuse_publish(const proto::Message& message, bool by_rights) {
-  const std::string error = by_rights ? proto::err::publish_violation(message.subject)
-                                      : reserved_name_error(message.subject, message.reply);
+  const std::string error =
+      by_rights ? proto::err::publish_violation(message.subject) : sender().name_error(message);
   log_refusal(by_rights ? "Publish Violation - Subject " + proto::quoted(message.subject) : error);
   report_error(error);
 }

@@ -168,6 +168,8 @@ void Connection::on_publish(bool with_headers) {
   if (reactor_.tracing()) [[unlikely]]
     trace_publish(args, with_headers);
   stats_.count_in(args.size);
+  if (args.has_carriage_return && refuse_as_sender(args)) [[unlikely]]
+    return;
   if (late_ != nullptr) [[unlikely]]
     late_->messages.expect_reply(args.reply);
   if (pedantic_ && !proto::is_valid_literal(args.subject))

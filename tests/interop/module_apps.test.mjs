@@ -176,6 +176,7 @@ describe("the module for pages, over time", { concurrency: true }, () => {
     deepEqual([...options.storage.keys()], ["pipit login"]);
     await rejects(second.send("chat.lobby", new Uint8Array(1_000_001)), /Too much/);
     await rejects(second.send("chat.lobby", new ArrayBuffer(1)), TypeError);
+    for (const control of "\r\0\x1b\x7f") await rejects(second.send(`chat.a${control}b`, "text"), /is not a valid subject/);
   });
 });
 

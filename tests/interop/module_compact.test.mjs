@@ -189,6 +189,7 @@ describe("compact()", { concurrency: 4 }, () => {
   test("an unreadable edit, a full stream, a partial copy and a state that differs stop it", async (t) => {
     const { world, synced, backEnd } = await start(t, full("150KB")), pipit = await backEnd(), ann = await synced(editorOf("ann"));
     await rejects(compact(pipit, "doc.*"), TypeError);
+    await rejects(compact(pipit, "doc.a\x1b"), TypeError);
     await ann.store("ab");
     for (const bad of [Uint8Array.of(0, 9, 9, 9), Uint8Array.of(7)]) {
       const { seq } = await world.ask("doc.plan.edits", bad);

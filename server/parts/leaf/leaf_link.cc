@@ -12,11 +12,13 @@
 #include "protocol/headers.h"
 #include "protocol/jetstream/outbox_batch.h"
 #include "protocol/leaf/leaf_writer.h"
+#include "protocol/limits.h"
 #include "protocol/message_ids.h"
 #include "protocol/permit.h"
 #include "protocol/quote.h"
 #include "protocol/sender_headers.h"
 #include "protocol/short_hash.h"
+#include "protocol/subject_bytes.h"
 #include "protocol/to_size.h"
 #include "protocol/writer.h"
 #include "server/accounts/lower_limit.h"
@@ -39,8 +41,6 @@
 namespace pipit {
 namespace {
 
-// nats-server's limit for lines between servers.
-constexpr size_t kMaxLeafLine = 64 * 1024;
 constexpr int64_t kFirstPingNs = kNsPerSecond;
 // Limits the unsent bytes in the kernel. On a slow link, a PONG would otherwise wait behind
 // megabytes there.
@@ -65,6 +65,29 @@ void restore_delivered(proto::Message& message) {
   }
 }
 
+proto::Message as_delivered(proto::Message message) {
+  restore_delivered(message);
+  return message;
+}
+
+// Returns the reply subject of a consumer's delivery with its stored subject escaped, or nullopt if that needs no escapes.
+// Such a message must not be dropped, because its reader would wait for it.
+std::optional<std::string> reply_with_escapes(const proto::Message& message, bool is_visitor) {
+  const proto::Message delivered = as_delivered(message);
+  const std::string_view stored = delivered.subject;
+  const bool is_readable =
+      is_visitor ? proto::is_portable_subject(stored) : !proto::has_carriage_return(stored);
+  if (delivered.to.empty() || is_readable) return std::nullopt;
+  return std::string(delivered.reply) + '@' +
+         (is_visitor ? proto::portable_subject(stored) : proto::with_escaped_returns(stored));
+}
+
+HeldMessage held_copy(const Outgoing& message) {
+  ComposeArea area;
+  Composed copy = compose(message, area, false);
+  return {copy.message, copy.own ? std::move(copy.own) : area.slab().share()};
+}
+
 // Returns nullopt unless `message` is a consumer's delivery with a permit.
 std::optional<proto::Permit> permit_of_delivery(const proto::Message& message) {
   if (message.header_size == 0 || !message.reply.starts_with(kAckReplies)) return std::nullopt;
@@ -81,7 +104,7 @@ bool is_dry_run(std::string_view headers) {
 LeafLink::LeafLink(Reactor& reactor, uint32_t slot, Accepted&& accepted, LeafDirectory& directory)
     : SocketEndpoint(reactor, slot, std::move(accepted)),
       directory_(directory),
-      parser_(kMaxLeafLine, connect_line_limit(reactor.settings().options)),
+      parser_(proto::kMaxLeafLine, connect_line_limit(reactor.settings().options)),
       ping_timer_(*this, &LeafLink::on_ping_timer),
       announce_timer_(*this, &LeafLink::announce_more) {
   stream_->keep_unsent_below(kLeafUnsent);
@@ -218,6 +241,14 @@ void LeafLink::announce_answers(std::string_view reply) {
 
 void LeafLink::announce(std::string_view subject, std::string_view queue, uint64_t count) {
   if (closing_ || (!is_loop_subject(subject) && !rules_->announces(subject))) return;
+  if (subject.size() + queue.size() > proto::kMaxLeafNames) [[unlikely]] {
+    if (count > 0 && violations_ < kRefusalsSaid) {
+      ++violations_;
+      say(LogLevel::warning, "a subscription to " + proto::abridged(subject) +
+                                 " is not announced: its protocol line would exceed 64 KiB");
+    }
+    return;
+  }
   Outbound& out = outbound_.next();
   char* const begin = out.room(proto::interest_size(subject, queue), reactor_.chunks());
   const char* const end = proto::write_interest(begin, subject, queue, count);
@@ -242,7 +273,7 @@ void LeafLink::compress([[maybe_unused]] LeafCompression::Mode mode,
   flush_written();
   compression_ = {mode, settings.rtt_thresholds_ns};
   const size_t longest_login =
-      std::max<size_t>(kMaxLeafLine, connect_line_limit(reactor_.settings().options));
+      std::max<size_t>(proto::kMaxLeafLine, connect_line_limit(reactor_.settings().options));
   const auto wrap = [&](std::unique_ptr<net::ByteStream> below) {
     auto stream = std::make_unique<CompressedStream>(std::move(below), longest_login);
     compressed_ = stream.get();
@@ -400,6 +431,13 @@ void LeafLink::on_message() {
     to = message.subject;
     slab = &changed.slab;
   };
+  HeldMessage escaped;
+  if (args.has_carriage_return || sender_rules_.any != 0) [[unlikely]] {
+    if (const auto reply = reply_with_escapes(message, sender().is_visitor()))
+      use(escaped = held_copy(
+              {to, *reply, proto::with_escaped_returns(message.headers()), message.body()}));
+    if (refuse_as_sender(as_delivered(message))) return;
+  }
   HeldMessage permitted;
   if (const std::optional<proto::Permit> permit = permit_of_delivery(message)) [[unlikely]] {
     if (permit->server != broker_.server_id) {
@@ -415,10 +453,8 @@ void LeafLink::on_message() {
   HeldMessage inspected;
   const bool is_inspected = (message.header_size | sender_rules_.any) != 0 &&
                             (account_->inspects_headers() | sender_rules_.any) != 0;
-  if (is_inspected) [[unlikely]] {
-    if (refuse_as_sender(message)) return;
+  if (is_inspected) [[unlikely]]
     use(inspected = sender().with_sender(message, *slab));
-  }
   if (to.starts_with(kMqttSubjects)) return on_mqtt_copy(message, *slab);
   if (!rules_->takes(to)) {
     if (rules_->enforced())
@@ -434,18 +470,12 @@ void LeafLink::on_message() {
       if (const auto headers = proto::with_plain_ids(message.headers(), leads_to_hub()))
         use(plain = reactor_.delivery().with_headers(message, *slab, *headers));
   }
-  Composed bound;
+  HeldMessage bound;
   // A link may name only its own account as the requester's.
   if (message.header_size > 0 && !message.reply.empty() &&
       account_->name != reactor_.settings().system_account())
-    if (const auto headers = bind_request_info(message.headers(), account_->name)) {
-      ComposeArea area;
-      bound = compose({message.subject, message.reply, *headers, message.body()}, area, false);
-      if (!bound.own) bound.own = area.slab().share();
-      message = bound.message;
-      to = message.subject;
-      slab = &bound.own;
-    }
+    if (const auto headers = bind_request_info(message.headers(), account_->name))
+      use(bound = held_copy({message.subject, message.reply, *headers, message.body()}));
   message.for_client = proto::may_be_for_client(message);
   // The other side knows of interest in the subject before it was mapped, and of no queue groups: they are chosen here.
   const HeldMessage* const other = mapped(message, *slab);
@@ -462,7 +492,7 @@ void LeafLink::refuse_publish(const proto::Message& message, bool by_rights) {
   ++violations_;
   say(LogLevel::error, by_rights
                            ? proto::err::publish_violation(message.subject) + " with these headers"
-                           : proto::err::reply_violation(message.reply));
+                           : sender().name_error(message));
 }
 
 void LeafLink::on_front_message(proto::Message message, const net::SlabRef& slab) {

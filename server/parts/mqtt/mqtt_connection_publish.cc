@@ -148,7 +148,6 @@ void MqttConnection::publish_packet(const PublishPacket& packet) {
       return acknowledge(Packet::pubrec, packet.packet_id, Reason::not_authorized);
     }
   }
-  // Only properties can be refused here, so this is version 5.
   if (packet.qos == 2 && sender_rules_.any != 0 && !qos2().contains(packet.packet_id) &&
       refuse_as_sender(message))
     return acknowledge(Packet::pubrec, packet.packet_id, Reason::not_authorized);
@@ -245,13 +244,15 @@ void MqttConnection::accept_publish() {
 void MqttConnection::refuse_publish(const proto::Message& message, bool by_rights) {
   if (publishing_ != nullptr) publishing_->is_refused = true;
   if (refusals_logged() == kRefusalsLogged) return;
-  log_refusal("Publish Violation - Subject " + proto::quoted(message.subject) +
-              (by_rights || message.reply.empty()
-                   ? ""
-                   : ", Response Topic " + proto::quoted(message.reply)) +
-              (refusals_logged() + 1 == kRefusalsLogged
-                   ? "; further violations by this client are not logged"
-                   : ""));
+  std::string line = by_rights ? std::string() : sender().unreadable_error(message);
+  if (line.empty()) {
+    line = "Publish Violation - Subject " + proto::quoted(message.subject);
+    if (!by_rights && !message.reply.empty())
+      line += ", Response Topic " + proto::quoted(message.reply);
+  }
+  if (refusals_logged() + 1 == kRefusalsLogged)
+    line += "; further violations by this client are not logged";
+  log_refusal(line);
 }
 
 void MqttConnection::publish_will() {

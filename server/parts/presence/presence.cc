@@ -10,6 +10,7 @@
 #include <vector>
 
 #include "protocol/subject.h"
+#include "protocol/subject_bytes.h"
 #include "server/broker/broker.h"
 #include "server/broker/extensions.h"
 #include "server/broker/reactor.h"
@@ -35,6 +36,11 @@ bool may_receive_in(const Endpoint& client, const SubscriptionRecord& sub, std::
   return rights == nullptr || rights->may_read(room, sub.queue());
 }
 
+// Other clients receive the name of a room as a subject.
+bool may_name_room(const Endpoint& client, std::string_view room) {
+  return proto::is_portable_subject(room) || !client.sender().is_visitor();
+}
+
 // The room in which the subscription counts; empty: none.
 std::string_view room_of(const Endpoint& client, const SubscriptionRecord& sub) {
   const ServedSubject served = ServedSubject::of_subscription(sub.subject());
@@ -44,6 +50,7 @@ std::string_view room_of(const Endpoint& client, const SubscriptionRecord& sub) 
     return {};
   const std::string_view subject = served ? served.inner : sub.subject();
   if (proto::has_wildcard(subject) || !covers_room(client.account(), subject)) return {};
+  if (!may_name_room(client, subject)) return {};
   return may_receive_in(client, sub, subject) ? subject : std::string_view();
 }
 
@@ -65,6 +72,8 @@ class PresenceService final : public SubscriptionService {
   std::string begin(Endpoint& client, const SubscriptionRecord& sub,
                     const ServedSubject& served) override {
     if (!covers_room(client.account(), served.inner)) return std::string(kNotConfigured);
+    if (!may_name_room(client, served.inner))
+      return "the subject contains a control character or invalid UTF-8";
     watchers_[key_of(client, sub)] =
         table_->watch(client.account(), served.inner, client.subscriptions().ref_of(sub),
                       served.is_count ? Form::count : Form::list, reactor_.after(0));

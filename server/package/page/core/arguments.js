@@ -4,7 +4,7 @@ import { kEnd, kMaxCount } from "./messages.js";
 
 /** @param {string} subject @param {boolean} mayHaveWildcards */
 export function checkSubject(subject, mayHaveWildcards) {
-  if (typeof subject !== "string" || !/^[^\s.]+(\.[^\s.]+)*$/.test(subject)) throw new TypeError(`"${subject}" is not a valid subject`);
+  if (typeof subject !== "string" || !/^[^\s\p{Cc}.]+(\.[^\s\p{Cc}.]+)*$/u.test(subject)) throw new TypeError(`"${subject}" is not a valid subject`);
   if (!mayHaveWildcards && /(^|\.)[*>](\.|$)/.test(subject)) throw new TypeError(`"${subject}" must not have wildcards`);
 }
 

@@ -12,7 +12,7 @@ const kMaxParts = 1024, kWhole = 0, kPart = 1, kHeadBytes = 13;
 
 /** @param {string} subject */
 export function checkDocument(subject) {
-  if (typeof subject !== "string" || !/^[^\s.*>]+(\.[^\s.*>]+)*$/.test(subject)) throw new TypeError(`"${subject}" must be a subject without wildcards`);
+  if (typeof subject !== "string" || !/^[^\s\p{Cc}.*>]+(\.[^\s\p{Cc}.*>]+)*$/u.test(subject)) throw new TypeError(`"${subject}" must be a subject without wildcards`);
 }
 
 /** @param {Uint8Array} left @param {Uint8Array} right */
