@@ -10,8 +10,8 @@
 namespace pipit {
 namespace {
 
-// An INFO grows with the addresses of a cluster.
-constexpr size_t kMaxServerLine = size_t{256} * 1024;
+// An INFO grows with the addresses of a cluster. An MQTT topic and its response topic can each become a subject of 128 KiB.
+constexpr size_t kMaxServerLine = size_t{257} * 1024;
 
 }  // namespace
 

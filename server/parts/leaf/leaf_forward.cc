@@ -4,6 +4,7 @@
 #include <utility>
 
 #include "protocol/leaf/leaf_writer.h"
+#include "protocol/limits.h"
 #include "protocol/writer.h"
 #include "server/accounts/account.h"
 #include "server/broker/broker.h"
@@ -51,6 +52,12 @@ void LeafLink::forward(const Outgoing& message) {
   if (closing_) return;
   std::string groups;
   is_heard(message.subject, groups);
+  // The stream must get the message, even if the line has no room for all queue groups.
+  while (!groups.empty() &&
+         message.subject.size() + message.reply.size() + groups.size() > proto::kMaxLeafNames) {
+    const size_t last = groups.rfind(' ');
+    groups.resize(last == std::string::npos ? 0 : last);
+  }
   write_gathered();
   write_copy(message, groups);
 }

@@ -15,8 +15,10 @@
 #include "protocol/jetstream/expected_id.h"
 #include "protocol/jetstream/outbox_batch.h"
 #include "protocol/leaf/leaf_writer.h"
+#include "protocol/limits.h"
 #include "protocol/message_ids.h"
 #include "protocol/permit.h"
+#include "protocol/quote.h"
 #include "protocol/sender_headers.h"
 #include "protocol/to_size.h"
 #include "protocol/writer.h"
@@ -117,7 +119,13 @@ Delivered LeafLink::deliver(const router::SubRef& ref, const proto::Message& mes
           '"' + peer_.server_name + "\" has a max_payload of " + std::to_string(peer_.max_payload));
   }
   Delivered result = Delivered::yes;
-  if (!is_gathered(message, slab)) {
+  const bool is_first = !is_gathered(message, slab);
+  // The line of a consumer's delivery has both subjects.
+  const size_t names = message.subject.size() + message.reply.size() + message.to.size() +
+                       sub->queue().size() + (is_first ? 0 : gathered_.groups.size());
+  if (names > proto::kMaxLeafNames) [[unlikely]]
+    return drop_message(message.subject, size, "its protocol line would exceed 64 KiB");
+  if (is_first) {
     write_gathered();
     if (outbound_.pending() + size > throttle_.consumer_limit()) [[unlikely]] {
       result = check_backlog(message, size, origin_cid);
@@ -171,7 +179,7 @@ Delivered LeafLink::drop_message(std::string_view subject, size_t size, const st
   stats_.count_dropped(1, reactor_.now_ns());
   if (stats_.dropped() <= kRefusalsSaid)
     say(LogLevel::warning, "a message of " + std::to_string(size) + " bytes on " +
-                               std::string(subject) + " is not sent: " + why);
+                               proto::abridged(subject) + " is not sent: " + why);
   return Delivered::no;
 }
 
