@@ -8,7 +8,9 @@
 #include "jetstream/read/message_lookup.h"
 #include "protocol/header_edit.h"
 #include "protocol/jetstream/ack_subject.h"
+#include "protocol/jetstream/outbox_escaped.h"
 #include "protocol/permit.h"
+#include "protocol/subject_bytes.h"
 #include "protocol/to_size.h"
 
 namespace pipit::js {
@@ -295,9 +297,16 @@ bool Consumer::send(const store::MessageView& message, From from) {
                     name(), place);
   if (place.stream_seq != message.seq) mark_replay_ack(world_.ack_subject_);
   HostMessage out{message.subject, world_.ack_subject_, message.headers, message.payload};
-  std::string headers;
+  std::string subject, headers;
+  if (proto::has_carriage_return(message.subject)) [[unlikely]] {
+    out.subject = subject = proto::with_escaped_returns(message.subject);
+    headers =
+        proto::with_escaped_returns(message.headers);  // Nats-Stream-Source repeats the subject
+    if (world_.stream().config.metadata.contains(kOutboxKey)) mark_escaped_subject(headers);
+    out.headers = headers;
+  }
   if (config().headers_only) {
-    headers = message.headers;
+    if (headers.empty()) headers = out.headers;
     proto::append_header(headers, "Nats-Msg-Size", std::to_string(message.payload.size()));
     out.headers = headers;
     out.payload = {};

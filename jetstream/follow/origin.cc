@@ -7,6 +7,7 @@
 #include "protocol/headers.h"
 #include "protocol/short_hash.h"
 #include "protocol/subject.h"
+#include "protocol/subject_bytes.h"
 
 namespace pipit::js {
 namespace {
@@ -80,8 +81,9 @@ void Origin::rename(std::string& subject) {
   for (const proto::SubjectTransform& transform : transforms_) {
     if (!transform.apply(subject, renamed, random_)) continue;
     subject = std::move(renamed);
-    return;
+    break;
   }
+  if (proto::has_carriage_return(subject)) subject = proto::with_escaped_returns(subject);
 }
 
 std::string source_key(const StreamSource& source) {

@@ -21,7 +21,7 @@ class Origin {
   store::SubjectFilter filter() const;
   const std::vector<std::string>& filters() const { return filters_; }  // empty: everything
   bool takes(std::string_view subject) const;
-  // Renames `subject` by the first transform that matches it.
+  // Renames `subject` by the first transform that matches it, and escapes carriage returns.
   void rename(std::string& subject);
 
  private:

@@ -7,6 +7,7 @@
 #include "jetstream/stream/stream.h"
 #include "protocol/header_edit.h"
 #include "protocol/jetstream/stream_identity.h"
+#include "protocol/subject_bytes.h"
 
 namespace pipit::js {
 
@@ -29,7 +30,9 @@ bool Source::is_copy_of(const store::StoredMessage& copy,
                         const store::StoredMessage& original) const {
   const std::string_view header = source_header_of(copy);
   const std::string_view identity = source_identity(header);  // before 2.15 there is none
-  return seq_at_origin(copy) == original.seq && source_subject(header) == original.subject &&
+  return seq_at_origin(copy) == original.seq &&
+         proto::with_escaped_returns(source_subject(header)) ==
+             proto::with_escaped_returns(original.subject) &&
          (is_restored_ || identity.empty() || identity == identity_) &&
          original.ts_ns <= copy.ts_ns && original.payload == copy.payload;
 }
@@ -197,8 +200,9 @@ void Source::adapt(store::StoredMessage& message) {
   proto::remove_header(message.headers, kStreamSource);
   proto::remove_headers_beginning(message.headers, "Nats-Expected-");
   proto::remove_headers_beginning(message.headers, "Nats-Batch-");
-  proto::append_header(message.headers, kStreamSource,
-                       source_header(source_, message.seq, message.subject, identity_));
+  std::string header = source_header(source_, message.seq, message.subject, identity_);
+  if (proto::has_carriage_return(header)) header = proto::with_escaped_returns(header);
+  proto::append_header(message.headers, kStreamSource, header);
   origin_.rename(message.subject);
 }
 

@@ -4,6 +4,7 @@
 
 #include "protocol/headers.h"
 #include "protocol/rfc3339.h"
+#include "protocol/subject_bytes.h"
 
 namespace pipit::js {
 namespace {
@@ -32,9 +33,12 @@ void append_direct_headers(std::string& out, std::string_view stream,
   own.remove_suffix(own.size() < proto::kHeaderEnd.size() ? 0 : proto::kHeaderEnd.size());
   constexpr size_t kNamesAndNumbers = 200;
   out.reserve(out.size() + own.size() + stream.size() + message.subject.size() + kNamesAndNumbers);
+  const size_t begin = out.size();
   out.append(own);
   append(out, "Nats-Stream: ", stream);
   append(out, "Nats-Subject: ", message.subject);
+  if (proto::has_carriage_return(message.subject)) [[unlikely]]
+    out.replace(begin, out.npos, proto::with_escaped_returns(std::string_view(out).substr(begin)));
   append(out, "Nats-Sequence: ", message.seq);
   out.append("Nats-Time-Stamp: ");
   proto::append_unix_ns(out, message.ts_ns);

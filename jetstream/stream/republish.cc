@@ -3,6 +3,7 @@
 #include "jetstream/config/consumer_config_check.h"
 #include "jetstream/stream/ingest.h"
 #include "protocol/header_edit.h"
+#include "protocol/subject_bytes.h"
 
 namespace pipit::js {
 
@@ -31,6 +32,11 @@ void Republisher::make_copy(const StreamSetup& setup, const Publish& publish,
   const bool headers_only = setup.config.republish->headers_only;
   copy.headers = republish_headers(setup.name(), publish.subject, publish.headers,
                                    publish.payload.size(), headers_only, place);
+  // A dead letter or a delete marker has the subject of a stored message.
+  if (proto::has_carriage_return(publish.subject)) [[unlikely]] {
+    copy.subject = proto::with_escaped_returns(copy.subject);
+    copy.headers = proto::with_escaped_returns(copy.headers);
+  }
   copy.texts.subject = copy.subject;
   copy.texts.headers = copy.headers;
   if (!headers_only) copy.texts.payload = publish.payload;

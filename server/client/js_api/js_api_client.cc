@@ -10,6 +10,7 @@
 #include "protocol/headers.h"
 #include "protocol/jetstream/api_errors.h"
 #include "protocol/jetstream/pub_ack_text.h"
+#include "protocol/subject_bytes.h"
 #include "server/broker/broker.h"
 #include "server/broker/reactor.h"
 #include "server/client/js_api/stream_records.h"
@@ -110,7 +111,12 @@ void JsApiClient::publish(std::string_view subject, std::string_view headers,
 
 void JsApiClient::publish(const Outgoing& message) {
   if (closing_) return;
-  const Composed composed = compose(message, area_, false);
+  Outgoing out = message;
+  std::string escaped;
+  // The subject of a copy for MQTT sessions ends with a stored subject.
+  if (proto::has_carriage_return(out.subject)) [[unlikely]]
+    out.subject = escaped = proto::with_escaped_returns(out.subject);
+  const Composed composed = compose(out, area_, false);
   reactor_.delivery().publish(*this, composed.message, composed.own ? composed.own : area_.slab());
 }
 

@@ -7,6 +7,7 @@
 #include "protocol/header_lines.h"
 #include "protocol/headers.h"
 #include "protocol/rfc3339.h"
+#include "protocol/subject_bytes.h"
 #include "server/parts/history/history.h"
 #include "transport/http/head.h"
 
@@ -78,8 +79,11 @@ const HeldMessage& HistoryMessage::write(uint64_t previous, Gap gap) {
   else
     append_publishers_lines(block, stored_.headers);
   block.append(proto::kHeaderEnd);
-  Composed composed = compose(
-      {.subject = stored_.subject, .headers = block, .bytes = stored_.payload}, area_, true);
+  Outgoing out{.subject = stored_.subject, .headers = block, .bytes = stored_.payload};
+  std::string escaped;
+  if (proto::has_carriage_return(out.subject)) [[unlikely]]
+    out.subject = escaped = proto::with_escaped_returns(out.subject);
+  Composed composed = compose(out, area_, true);
   if (!first_.slab) {
     previous_ = previous;
     gap_ = gap;

@@ -10,6 +10,7 @@
 #include "protocol/json_writer.h"
 #include "protocol/message_json.h"
 #include "protocol/rfc3339.h"
+#include "protocol/subject_bytes.h"
 #include "protocol/to_size.h"
 #include "server/parts/history/history_message.h"
 #include "server/parts/history/history_meter.h"
@@ -58,7 +59,8 @@ std::string older_json(Endpoint& client, const js::StreamSetup& stream,
   json.key("messages").begin_array();
   auto gap = batch.gaps.begin();
   for (const js::store::StoredMessage& message : batch.messages) {
-    json.begin_object().field("seq", message.seq).field("subject", message.subject);
+    json.begin_object().field("seq", message.seq);
+    json.field("subject", proto::with_escaped_returns(message.subject));
     json.field("time", proto::format_unix_ns(message.ts_ns));
     if (*gap++ != js::HistoryGap::none) json.field("gap", true);
     proto::write_content(json, publishers_headers(message.headers), message.payload);

@@ -10,6 +10,7 @@
 #include "protocol/json_writer.h"
 #include "protocol/message_json.h"
 #include "protocol/rfc3339.h"
+#include "protocol/subject_bytes.h"
 #include "server/parts/history/history.h"
 
 namespace pipit::http_api {
@@ -55,7 +56,9 @@ struct EventContent {
 };
 
 void append_data(std::string& out, const EventContent& content, EventData data) {
-  if (data == EventData::named) out.append("event: ").append(content.subject).append("\n");
+  // Some readers end a line at any control character.
+  if (data == EventData::named)
+    out.append("event: ").append(proto::portable_subject(content.subject)).append("\n");
   if (data != EventData::json) return append_payload_lines(out, content.payload);
   out += "data: ";
   proto::JsonWriter json(out);

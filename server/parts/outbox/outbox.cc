@@ -7,8 +7,10 @@
 #include "protocol/header_edit.h"
 #include "protocol/headers.h"
 #include "protocol/jetstream/outbox_copy.h"
+#include "protocol/jetstream/outbox_escaped.h"
 #include "protocol/jetstream/outbox_restored.h"
 #include "protocol/json_writer.h"
+#include "protocol/limits.h"
 #include "protocol/message_ids.h"
 #include "protocol/sha256.h"
 #include "protocol/subject.h"
@@ -48,6 +50,16 @@ std::string warning_of(const LeafRemote& remote) {
       if (proto::is_subset(subject, denied)) return never + ", because deny_exports forbids them";
   }
   return {};
+}
+
+// Why no link can carry the message; null if a link can.
+const char* fault_of_subject(const MessageView& message) {
+  constexpr size_t kReplyBytes = 128;  // more than the outbox's reply subjects have
+  if (message.subject.size() + kReplyBytes > proto::kMaxLeafNames)
+    return "its protocol line would exceed 64 KiB";
+  if (js::has_escaped_subject(message.subject, message.headers))
+    return "its stored subject contains a carriage return";
+  return nullptr;
 }
 
 }  // namespace
@@ -450,13 +462,15 @@ void Outbox::on_pulled(const MessageView& message) {
   OutboxMessage taken;
   taken.subject = message.subject;
   taken.seq = place.value().stream_seq;
+  taken.taken = message.reply;
+  // This precedes any lookup, which would name the subject, too.
+  if (const char* const fault = fault_of_subject(message)) return retry_later(taken, fault);
   if (leave_aside(taken.subject, taken.seq)) return;
   taken.time_ms = static_cast<uint64_t>(
       std::chrono::duration_cast<std::chrono::milliseconds>(place.value().time.time_since_epoch())
           .count());
   taken.headers = message.headers;
   taken.payload = message.payload;
-  taken.taken = message.reply;
   taken.id = message.header("Nats-Msg-Id").value_or("");
   if (taken.id.starts_with(js::kOutboxCopyId)) {
     proto::remove_header(taken.headers, "Nats-Msg-Id");

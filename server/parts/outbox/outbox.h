@@ -158,6 +158,7 @@ class Outbox final : public LinkOutbox, public std::enable_shared_from_this<Outb
   void finish_stored(int64_t sent_ns);
   void on_refusal(const OutboxWindow::Answer& answer, const Error& error);
   void give_up(uint64_t seq, const std::string& why);
+  void retry_later(const OutboxMessage& message, const std::string& why);
   void done(const OutboxMessage& message);
   void pause(int64_t span_ns);
 

@@ -9,6 +9,7 @@
 #include "protocol/jetstream/ack_subject.h"
 #include "protocol/jetstream/outbox_batch.h"
 #include "protocol/jetstream/pub_ack_text.h"
+#include "protocol/quote.h"
 #include "server/broker/broker.h"
 #include "server/broker/reactor.h"
 #include "server/client/js_api/stream_records.h"
@@ -393,18 +394,23 @@ void Outbox::on_refusal(const OutboxWindow::Answer& answer, const Error& error) 
             is_one_of(kNoRoom) ? "HUB_FULL" : "");
 }
 
-// The message stays in the outbox, and is retried after later messages.
 void Outbox::give_up(uint64_t seq, const std::string& why) {
   OutboxMessage message;
   if (!window_.take(seq, false, message)) return;
   marks_.refused(message);
+  retry_later(message, why);
+}
+
+// The message stays in the outbox, and is retried after later messages.
+void Outbox::retry_later(const OutboxMessage& message, const std::string& why) {
   (void)client_->publish({.subject = message.taken, .bytes = "-NAK {\"delay\": 600000000000}"},
                          kDelivery);
   note([](OutboxInfo& status) { ++status.refused; });
+  const std::string subject = proto::abridged(message.subject);
   say(true,
-      "the hub refuses message " + std::to_string(seq) + " on " + message.subject +
+      "the hub refuses message " + std::to_string(message.seq) + " on " + subject +
           ", which is tried again in 10 minutes: " + why,
-      message.subject + ' ' + why);
+      subject + ' ' + why);
   tell("REFUSED", 1, why);
 }
 
