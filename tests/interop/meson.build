@@ -41,6 +41,12 @@ if node.found()
       env: interop_env, depends: [pipit, libnats_jetstream], suite: ['interop', 'jetstream'],
       protocol: 'tap', timeout: 400)
   endif
+  if libnats.found() and get_option('mqtt').allowed()
+    libnats_reader = executable('libnats_reader', 'libnats_reader.c', include_directories: build_root,
+      dependencies: libnats, override_options: ['c_std=gnu11'])
+    test('interop hostile bytes', python, args: [files('hostile_bytes_test.py'), pipit, libnats_reader], env: python_env,
+      suite: ['interop', 'jetstream'], protocol: 'tap', timeout: 300)
+  endif
   test('interop consumers', node, args: ['--test-reporter=tap', files('consumers.test.mjs'), '4'],
     env: interop_env, depends: [pipit] + (libnats.found() ? [libnats_consumers] : []),
     suite: ['interop', 'jetstream'], protocol: 'tap', timeout: 200)

@@ -1,0 +1,76 @@
+"""A visitor sends arbitrary bytes. Subscribers, a stream and a link stay readable, and the work goes on."""
+
+import re
+
+from tests.rooms.shared_secret import hs256_token
+from tests.support.hostile_bytes import Visitor
+from tests.support.nats_client import Message
+from tests.swarm.connection import Connection
+from tests.swarm.topology import Site
+from tests.swarm.workload import Workload
+
+VERSION_LINE = re.compile(rb"(NATS/1\.0( \d{3}( [ -~]*)?)?)?")
+
+
+def is_readable(message: Message) -> bool:
+    """What the strictest of the official clients need."""
+    try:
+        names, headers = (message.subject + message.reply).decode(), message.headers.decode()
+    except UnicodeDecodeError:
+        return False
+    return (not re.search("[\x00-\x20\x7f]", names) and not re.search("[\r\n]", headers.replace("\r\n", ""))
+            and bool(VERSION_LINE.fullmatch(message.headers.partition(b"\r\n")[0])))
+
+
+class HostileVisitor(Workload):
+    weight = 0.5
+
+    def configure(self) -> None:
+        self.site = self.world.shared(Site)
+        self.site.serve(self)
+        self.web_server = self.site.web_servers[0]
+        self.ports = {"nats": self.web_server.port(), "websocket": self.web_server.port("websocket"),
+                      "mqtt": self.web_server.listen("mqtt")}
+
+    def set_up(self) -> None:
+        self.backend = self.connect(self.site.hub)
+        self.backend.api(f"STREAM.CREATE.{self.name}", {"name": self.name, "subjects": [f"{self.name}.>"]})
+        self.readers = [self.connect(self.site.hub), self.connect(self.web_server)]
+        for reader in self.readers:
+            reader.subscribe(f"{self.name}.>")
+        self.visitor = Visitor(self.random, self.ports, hs256_token(sub="visitor"))
+        self.ordinary = 0
+
+    def run(self) -> None:
+        while self.running(0.02):
+            # Earlier releases pass these bytes on.
+            if not any(node.lives[-1].is_old_release for node in (self.site.hub, self.web_server)):
+                self.visitor.attempt(self.name)
+
+    def read(self, reader: Connection) -> set[bytes]:
+        payloads = set()
+        while message := reader.next(0):
+            self.expect(is_readable(message), "every client can read a visitor's message", message)
+            self.count("messages read")
+            payloads.add(message.data)
+        return payloads
+
+    def check(self) -> None:
+        self.ordinary += 1
+        payload = b"ordinary %d" % self.ordinary
+        stored, inbox = self.connect(self.site.hub), f"{self.name}-stored.{self.ordinary}"
+        stored.subscribe(inbox)
+        self.backend.api(f"CONSUMER.CREATE.{self.name}", {"stream_name": self.name, "config": {
+            "deliver_subject": inbox, "ack_policy": "none", "inactive_threshold": 60 * 10**9}})
+        sender, waiting = self.connect(self.web_server), [*self.readers, stored]
+
+        def still_waiting() -> list[str]:
+            sender.publish(f"{self.name}.lobby", payload)
+            waiting[:] = [reader for reader in waiting if payload not in self.read(reader)]
+            return [reader.node.name for reader in waiting]
+
+        self.await_none(still_waiting, "each reader gets the next ordinary message")
+        for node in self.site.hub, self.web_server:
+            faults = [text for text in ("Protocol Violation", "control line exceeded") if
+                      node.has_logged(f"Leafnode connection closed: {text}") or node.has_logged(f"Leafnode Error '{text}")]
+            self.expect(not faults, "a visitor closes no link", node.name, faults)
