@@ -1,7 +1,7 @@
 #include "protocol/header_edit.h"
 
-#include "protocol/ascii.h"
 #include "protocol/headers.h"
+#include "protocol/sender_headers.h"
 
 namespace pipit::proto {
 namespace {
@@ -26,24 +26,36 @@ Line find_line(std::string_view block, std::string_view name, bool whole, size_t
   return {};
 }
 
-// Erases each line that `find(from)` returns. A byte that stays moves at most once.
-template <class Find>
-void erase_found_lines(std::string& block, const Find& find) {
+// A byte that stays moves at most once.
+void remove_lines(std::string& block, std::string_view name, bool whole) {
   size_t kept = 0, read = 0;
-  for (Line line = find(0); line.at != block.npos; line = find(read - kLineEnd.size())) {
+  for (Line line = find_line(block, name, whole); line.at != block.npos;
+       line = find_line(block, name, whole, read - kLineEnd.size())) {
     std::string::traits_type::move(block.data() + kept, block.data() + read, line.at - read);
     kept += line.at - read;
     read = line.at + line.size;
   }
   block.erase(kept, read - kept);
-}
-
-void remove_lines(std::string& block, std::string_view name, bool whole) {
-  erase_found_lines(block, [&](size_t from) { return find_line(block, name, whole, from); });
   if (block.size() <= kHeaderBegin.size()) block.clear();
 }
 
+// An invalid header line stops the JavaScript client's reader, and makes the Go client drop all headers.
+bool has_valid_name(std::string_view line) {
+  const size_t colon = line.find(':');
+  return colon != std::string_view::npos && is_header_name(line.substr(0, colon));
+}
+
 }  // namespace
+
+std::string block_of_lines(std::string_view headers,
+                           const std::function<bool(const LenientHeaders&)>& keeps) {
+  LenientHeaders lines(headers);
+  std::string block = std::string(lines.version()).append(kLineEnd);
+  while (lines.next())
+    if (has_valid_name(lines.line()) && keeps(lines)) block.append(lines.line()).append(kLineEnd);
+  block.append(kHeaderEnd);
+  return block;
+}
 
 void append_header(std::string& block, std::string_view name, std::string_view value) {
   // A client may have sent anything: what is too short for an end is no block.
@@ -61,17 +73,8 @@ void set_header(std::string& block, std::string_view name, std::string_view valu
 }
 
 void replace_headers(std::string& block, std::string_view name, std::string_view value) {
-  if (!block.empty() && !block.ends_with("\r\n\r\n"))
-    block += block.ends_with(kLineEnd) ? kLineEnd : "\r\n\r\n";
-  erase_found_lines(block, [&](size_t from) {
-    for (;;) {
-      const Line line = find_line(block, {}, false, from);
-      if (line.at == block.npos) return line;
-      const std::string_view text = std::string_view(block).substr(line.at, line.size);
-      if (lowered(text.substr(0, text.find_first_of(": \t\r"))) == lowered(name)) return line;
-      from = line.at + line.size - kLineEnd.size();
-    }
-  });
+  if (!block.empty())
+    block = block_of_lines(block, [name](const LenientHeaders& line) { return !line.is(name); });
   append_header(block, name, value);
 }
 

@@ -63,7 +63,8 @@ bool is_header_value(std::string_view value) {
 }
 
 bool is_header_block(std::string_view block) {
-  if (!take_version(block)) return false;
+  const auto status = take_version(block);
+  if (!status || !is_header_value(*status)) return false;
   while (const auto line = take_line(block)) {
     if (line->empty()) return block.empty();
     const size_t colon = line->find(':');

@@ -44,23 +44,6 @@ constexpr size_t kMaxVisitorNames = proto::kMaxLeafLine - 1024;
 // A responder's line also holds two sizes. The server closes a responder whose line exceeds max_control_line.
 constexpr size_t kResponseSizes = 2 * (1 + proto::kMaxSizeDigits);
 
-// An invalid header line stops the JavaScript client's reader, and makes the Go client drop all headers.
-bool has_valid_name(std::string_view line) {
-  const size_t colon = line.find(':');
-  return colon != std::string_view::npos && proto::is_header_name(line.substr(0, colon));
-}
-
-// A well-formed block of the valid lines for which `keeps` returns true.
-template <class Predicate>
-std::string block_of_lines(std::string_view headers, const Predicate& keeps) {
-  proto::LenientHeaders lines(headers);
-  std::string block = std::string(lines.version()).append(proto::kHeaderEnd);
-  while (lines.next())
-    if (has_valid_name(lines.line()) && keeps(lines))
-      block.append(lines.line()).append(proto::kHeaderEnd);
-  return block.append(proto::kHeaderEnd);
-}
-
 // True if `line`, a version line with a status, has three digits, and then at most a description in printable ASCII.
 bool is_portable_status(std::string_view line) {
   constexpr size_t kCodeSize = 3;
@@ -85,7 +68,7 @@ bool add_permit(const MessageSender& sender, std::string& headers, std::string_v
   if (!has_right && !rate.any()) return false;
   // JetStream would not find the permit behind an empty line, or in a block without a version.
   if (!headers.empty() && !proto::is_header_block(headers))
-    headers = block_of_lines(headers, [](const proto::LenientHeaders&) { return true; });
+    headers = proto::block_of_lines(headers, [](const proto::LenientHeaders&) { return true; });
   proto::replace_headers(
       headers, name,
       has_right ? sender.reactor.broker().permits.issue(sender.publisher, subject, std::move(rate))
@@ -157,7 +140,7 @@ std::optional<std::string> MessageSender::rewrite_headers(std::string_view heade
   if (!is_visitor() && !(drops_sender && proto::may_name_sender(headers))) return std::nullopt;
 
   bool has_sender = false;
-  std::string block = block_of_lines(headers, [&](const proto::LenientHeaders& line) {
+  std::string block = proto::block_of_lines(headers, [&](const proto::LenientHeaders& line) {
     if (is_visitor() && (!proto::is_utf8(line.line()) || line.is(js::kVisitorHeader) ||
                          (!is_leaf() && line.is(kOutboxMarkHeader))))
       return false;

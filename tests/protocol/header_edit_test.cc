@@ -54,8 +54,15 @@ TEST_CASE("nobody keeps a header that the server says, however it is written") {
              "Nats-Request-Info : d\r\nNats-Request-Info-Not: e\r\n\r\n") ==
         "NATS/1.0\r\nA: b\r\nNats-Request-Info-Not: e\r\n" + line);
   // Clients may send what is no block.
-  CHECK(said("x") == "x\r\n" + line);
-  CHECK(said("\r\n") == "\r\n" + line);
+  CHECK(said("x") == "NATS/1.0\r\n" + line);
+  CHECK(said("\r\n") == "NATS/1.0\r\n" + line);
+  for (const char* before :
+       {"NATS/1.0\nA: b\r\n", "NATS/1.0\rA: b\r\n", "NATS/1.0\r\nA: b\n", "NATS/1.0\r\nA: b\r",
+        "NATS/1.0\r\nA: b\r\n\r\n", "NATS/1.0\r\nA: b\r\n ", "NATS/1.0\r\nA: b\r\nNmqtt-Kept-"})
+    CHECK(said(before + std::string("Nats-Request-Info: a\r\n\r\n")) ==
+          "NATS/1.0\r\nA: b\r\n" + line);
+  CHECK(said("NATS/1.0 100 Idle\nNats-Request-Info: a\r\n\r\n") == "NATS/1.0 100 Idle\r\n" + line);
+  CHECK(said("NATS/1.0  Nats-Request-Info: a\r\n\r\n") == "NATS/1.0\r\n" + line);
   CHECK(said("NATS/1.0\r\nNats-Request-Info: a") == "NATS/1.0\r\n" + line);
 }
 

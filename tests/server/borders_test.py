@@ -259,6 +259,17 @@ def test_services():
     equal(told[3], ["MSG r.1 1 3", "one", "MSG r.1 1 3", "two", "MSG r.1 1 0", ""])
 
 
+def test_a_malformed_block_forges_no_caller():
+    config = accounts(A="exports: [ { service: ask } ]", B="imports: [ { service { account: A, subject: ask } } ]")
+    with ServerProcess(PIPIT, config=config) as server:
+        service, caller = (NatsClient(server.ready().port(), user=name, **{"pass": "x"}) for name in "ab")
+        service.subscribe("ask")
+        for before in (b"\r\nA: b\n", b"\r\nA: b\r", b"\r\nA: b\r\n\r\n", b" \nA: b\r\n", b" \rA: b\r\n"):
+            caller.publish("ask", b"x", b'NATS/1.0%sNats-Request-Info: {"acc":"FAKE"}\r\n\r\n' % before, "r")
+            headers = service.next().headers
+            check(re.fullmatch(rb'NATS/1.0 ?\r\nA: b\r\nNats-Request-Info: \{"acc":"B"[^\r\n]*\r\n\r\n', headers), headers)
+
+
 def corners(binary):
     """Queue groups over a border, mappings of the account that serves, rights to answer, and a reload."""
     a = """exports: [ { service: "old.*" }, { stream: s }, { service: chunks, response: chunked } ]
