@@ -63,6 +63,8 @@ class ByteStream {
   virtual void resume_reading() = 0;
   // True if the stream compresses the bytes of each write() as one text. Known when the stream is open.
   virtual bool compresses() const { return false; }
+  // How many bytes more the handler has got since the last call than the peer has sent, because they were compressed.
+  virtual size_t take_inflated_bytes() { return 0; }
   // True if on_end() was called because the peer broke the rules of the transport; its `code` and `why` name the fault.
   virtual bool faulted() const { return false; }
   // The peer has logged in: the stream may spend more memory on it from now on.

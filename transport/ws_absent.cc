@@ -46,6 +46,7 @@ void WsStream::pause_reading() {}
 void WsStream::resume_reading() {}
 void WsStream::trust() {}
 bool WsStream::compresses() const { return false; }
+size_t WsStream::take_inflated_bytes() { return 0; }
 bool WsStream::faulted() const { return false; }
 bool WsStream::wrap_below_frames(const Wrap&) { return false; }
 void WsStream::start(StreamHandler* handler) { handler->on_end(0, 0, "WebSocket is not built in"); }

@@ -11,6 +11,8 @@ namespace {
 
 // Of a peer that is trusted so many compressed bytes are inflated at a time.
 constexpr size_t kPackedAtOnce = 4096;
+// The handler gets at most so many inflated bytes before it can pause, however large its buffer is.
+constexpr size_t kInflatedPiece = size_t{16} * 1024;
 
 uint8_t binary_for_text(uint8_t first) {
   return (first & 15) == kWsText ? static_cast<uint8_t>(first + (kWsBinary - kWsText)) : first;
@@ -342,18 +344,19 @@ void WsReader::inflate() {
     if (allowed == 0)
       room = {&spare, 1};
     else
-      room = room.first(std::min(room.size(), allowed));
+      room = room.first(std::min({room.size(), allowed, kInflatedPiece}));
     const WsInflater::Step step =
         inflater_->run(std::span<const uint8_t>(packed_).subspan(packed_at_), room);
     packed_at_ += step.consumed;
     if (allowed == 0 && step.produced > 0) return fail(1009, "compressed message too big");
     inflated_ += step.produced;
+    gained_ += step.produced - std::min(step.produced, step.consumed);
     filled_ += step.produced;
     const bool full = step.produced == room.size() && !inflater_->ended();
     more = full || packed_at_ < packed_.size();
     const bool stuck = step.consumed == 0 && step.produced == 0 && more;
     if (step.corrupt || stuck) fail(1007, "invalid compressed data");
-    if (filled_ == span_.size()) flush();
+    if (filled_ >= std::min(span_.size(), kInflatedPiece)) flush();
   }
 }
 

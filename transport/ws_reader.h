@@ -16,6 +16,7 @@
 #include <memory>
 #include <span>
 #include <string>
+#include <utility>
 #include <vector>
 
 #include "transport/byte_stream.h"
@@ -62,6 +63,8 @@ class WsReader final : private WsSlowLane::Target {
   size_t buffer_bytes() const {
     return text_memory(backlog_) + packed_.capacity() + (inflater_ == nullptr ? 0 : kInflaterBytes);
   }
+  // See ByteStream.
+  size_t take_inflated_bytes() { return std::exchange(gained_, 0); }
   // Null: it has not ended.
   const End* end() const { return end_.get(); }
 
@@ -126,6 +129,7 @@ class WsReader final : private WsSlowLane::Target {
   std::vector<uint8_t> packed_;  // of a compressed message: unmasked, not inflated yet
   size_t packed_at_ = 0;         // of packed_, by the inflater
   size_t inflated_ = 0;          // of this message
+  size_t gained_ = 0;            // by inflating, since take_inflated_bytes()
   std::unique_ptr<WsInflater> inflater_;
   std::unique_ptr<WsSlowLane> slow_;
   std::string control_;  // the control frame being gathered

@@ -64,6 +64,7 @@ class WsStream::Impl final : public StreamHandler {
   }
   void trust() { reader_.trust(); }
   bool compresses() const { return writer_.compresses(); }
+  size_t take_inflated_bytes() { return reader_.take_inflated_bytes(); }
   bool faulted() const { return reader_.end() && reader_.end()->fault; }
   size_t held_bytes() const { return writer_.held_bytes(); }
   size_t buffer_bytes() const {
@@ -318,6 +319,7 @@ void WsStream::pause_reading() { impl_->pause(); }
 void WsStream::resume_reading() { impl_->resume(); }
 void WsStream::trust() { impl_->trust(); }
 bool WsStream::compresses() const { return impl_->compresses(); }
+size_t WsStream::take_inflated_bytes() { return impl_->take_inflated_bytes(); }
 bool WsStream::faulted() const { return impl_->faulted(); }
 bool WsStream::wrap_below_frames(const Wrap& wrap) {
   impl_->wrap_below(wrap);

@@ -80,6 +80,7 @@ class WsStream final : public ByteStream {
   void resume_reading() override;
   void trust() override;
   bool compresses() const override;
+  size_t take_inflated_bytes() override;
   bool faulted() const override;
   bool wrap_below_frames(const Wrap& wrap) override;
   // Before on_open the handler gets no bytes, only on_end() if the peer goes away or is refused. In on_open another

@@ -146,4 +146,18 @@ class AbuseGuard {
   std::array<Met, 6> met_;
 };
 
+// The failed logins of one client's address, for max_failed_logins_per_minute. Any thread; `guard` must outlive all calls.
+struct FailedLogins {
+  AbuseGuard* guard = nullptr;  // null: no limit applies
+  IpAddress network = {};
+  int64_t max_per_minute = 0;
+
+  bool is_blocked(int64_t now_ns) const {
+    return guard != nullptr && guard->blocked(network, max_per_minute, now_ns);
+  }
+  void count(int64_t now_ns) const {
+    if (guard != nullptr) guard->login_failed(network, max_per_minute, now_ns);
+  }
+};
+
 }  // namespace pipit

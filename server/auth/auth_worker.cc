@@ -15,6 +15,10 @@ constexpr size_t kMaxAccepted = 100'000, kMaxDenied = 10'000;
 // The hashing threads may occupy all CPUs, and must not delay the reactors.
 constexpr int kNiceness = 5;
 
+size_t fingerprint_of_hash(const Secret& secret) {
+  return std::hash<std::string>()(secret.token.empty() ? secret.password : secret.token);
+}
+
 }  // namespace
 
 AuthWorker::AuthWorker(size_t threads)
@@ -22,37 +26,41 @@ AuthWorker::AuthWorker(size_t threads)
   fill_random(salt_.data(), salt_.size());
 }
 
+// Covers only the credentials that `secret` checks, so that a user name beside a token makes no difference.
 std::string AuthWorker::digest(const Secret& secret, const Credentials& given) const {
+  const bool by_token = !secret.token.empty();
   std::string text(salt_.data(), salt_.size());
   for (const std::string* part :
-       {&secret.user, &secret.password, &secret.token, &given.user, &given.password, &given.token})
+       {&secret.user, &secret.password, &secret.token, by_token ? &given.token : &given.user,
+        by_token ? &given.token : &given.password})
     text.append(std::to_string(part->size())).append(":").append(*part);
   return proto::sha256_hex(text);
 }
 
-bool AuthWorker::is_accepted(const std::string& user, const std::string& key) const {
-  const auto found = accepted_.find(user);
-  return found != accepted_.end() && equal_constant_time(found->second, key);
+const std::string* AuthWorker::accepted_key(const Secret& secret) const {
+  const auto found = accepted_.find(secret.user);
+  const bool is_known =
+      found != accepted_.end() && found->second.secret == fingerprint_of_hash(secret);
+  return is_known ? &found->second.key : nullptr;
 }
 
-void AuthWorker::remember(const std::string& user, const std::string& key, bool accepted) {
+void AuthWorker::remember(const Secret& secret, const std::string& key, bool accepted) {
   if (!accepted) {
     if (denied_.size() >= kMaxDenied) denied_.clear();
     denied_.insert(key);
     return;
   }
   if (accepted_.size() >= kMaxAccepted) accepted_.clear();  // names of earlier configurations
-  accepted_[user] = key;
+  accepted_[secret.user] = {fingerprint_of_hash(secret), key};
 }
 
-bool AuthWorker::accepted_before(const Secret& secret, const Credentials& given) {
-  {
-    const std::lock_guard lock(mutex_);
-    if (!accepted_.contains(secret.user)) return false;
-  }
-  const std::string key = digest(secret, given);
-  const std::lock_guard lock(mutex_);
-  return is_accepted(secret.user, key);
+std::optional<bool> AuthWorker::equals_accepted(const Secret& secret, const Credentials& given) {
+  std::unique_lock lock(mutex_);
+  const std::string* const known = accepted_key(secret);
+  if (known == nullptr) return std::nullopt;
+  const std::string key = *known;
+  lock.unlock();
+  return equal_constant_time(key, digest(secret, given));
 }
 
 void AuthWorker::post(const Secret& secret, const Credentials& given, const std::string& source,
@@ -123,13 +131,15 @@ void AuthWorker::run_next_job() {
   const auto found = jobs_.find(key);
   if (found == jobs_.end() || found->second.runs) return;  // it was in another queue, too
   Job& job = found->second;  // stays in its place until it is erased here, or by stop()
-  bool accepted = is_accepted(job.secret.user, key);
+  const std::string* const known = accepted_key(job.secret);
+  bool accepted = known != nullptr && equal_constant_time(*known, key);
   std::vector<Asker> late;
   if (!accepted && !denied_.contains(key)) {
     std::erase_if(job.askers, [](const Asker& one) { return one.over != nullptr && one.over(); });
-    const auto in_time =
-        std::partition(job.askers.begin(), job.askers.end(),
-                       [now = Clock::now()](const Asker& one) { return one.deadline < now; });
+    const auto in_time = std::partition(
+        job.askers.begin(), job.askers.end(), [now = Clock::now()](const Asker& one) {
+          return one.deadline < now || (one.is_blocked != nullptr && one.is_blocked());
+        });
     late.assign(std::make_move_iterator(job.askers.begin()), std::make_move_iterator(in_time));
     job.askers.erase(job.askers.begin(), in_time);
     if (!job.askers.empty()) {
@@ -140,7 +150,7 @@ void AuthWorker::run_next_job() {
       accepted = credentials_match(secret, given);
       lock.lock();
       if (stopping_) return;
-      remember(secret.user, key, accepted);
+      remember(secret, key, accepted);
     }
   }
   const std::vector<Asker> askers = std::move(job.askers);

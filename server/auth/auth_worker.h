@@ -15,6 +15,7 @@
 #include <map>
 #include <memory>
 #include <mutex>
+#include <optional>
 #include <set>
 #include <string>
 #include <unordered_map>
@@ -43,6 +44,9 @@ class AuthWorker {
     // Called with a lock held, so it must not call the worker.
     std::function<bool()> over = nullptr;
     Clock::time_point deadline = Clock::now() + kLongestWait;
+    // Returns true if the client's address may not try any more: then the check is skipped, as
+    // after the deadline. May be null. Called like `over`.
+    std::function<bool()> is_blocked = nullptr;
   };
 
   // At most `threads` checks run at a time; 0: one for each processor.
@@ -50,9 +54,10 @@ class AuthWorker {
   ~AuthWorker() { stop(); }
   AuthWorker(const AuthWorker&) = delete;
 
-  // [any thread] Whether these credentials were the last ones accepted for this user or token.
-  // Makes no bcrypt check.
-  bool accepted_before(const Secret& secret, const Credentials& given);
+  // [any thread] Compares the credentials with the last ones that were accepted for `secret`. Makes
+  // no bcrypt check. nullopt: none were accepted yet. False is not a verdict, because a hash
+  // ignores some bytes of a password.
+  std::optional<bool> equals_accepted(const Secret& secret, const Credentials& given);
   // [any thread] `source` is the client's address. The queue has no limit of its own: the caller
   // has at most one check waiting for each connection.
   void post(const Secret& secret, const Credentials& given, const std::string& source, Asker asker);
@@ -70,10 +75,16 @@ class AuthWorker {
     bool runs = false;
   };
 
+  struct Accepted {
+    size_t secret = 0;  // tells whether a reload has replaced the hash
+    std::string key;
+  };
+
   std::string next_job();
   void run_next_job();
-  bool is_accepted(const std::string& user, const std::string& key) const;
-  void remember(const std::string& user, const std::string& key, bool accepted);
+  // Null: no credentials were accepted for `secret`.
+  const std::string* accepted_key(const Secret& secret) const;
+  void remember(const Secret& secret, const std::string& key, bool accepted);
   std::string digest(const Secret& secret, const Credentials& given) const;
 
   std::array<char, 32> salt_;                  // random bytes of this process, for digests
@@ -83,7 +94,7 @@ class AuthWorker {
   std::map<std::string, std::deque<std::string>> by_source_;
   std::deque<std::string> turns_;  // the keys of by_source_, the next one first
   // The last accepted digest by user name; an empty name stands for the token.
-  std::unordered_map<std::string, std::string> accepted_;
+  std::unordered_map<std::string, Accepted> accepted_;
   std::unordered_set<std::string> denied_;
   std::unordered_map<std::string, std::weak_ptr<const Credentials>> shared_;  // by user
   size_t max_shared_ = 1024;  // beyond it, entries of shared_ without a connection are removed

@@ -127,6 +127,8 @@ struct AuthResult {
   // For `denied`: the cause that a web page may learn, or empty. It contains no expected claim
   // value.
   std::string notice = {};
+  // For `denied`: the authenticator has already counted the attempt in LoginDecision::failed_logins().
+  bool is_counted = false;
 };
 
 // Posts late answers to the client's reactor. One for each server, which it outlives.
@@ -148,7 +150,8 @@ class LoginDecision {
  public:
   using Answer = std::function<void(AuthResult)>;
   // `later` is called at most once, on the thread that answers, unless that happens before settle().
-  explicit LoginDecision(Answer later) : state_(std::make_shared<State>(std::move(later))) {}
+  explicit LoginDecision(Answer later, const FailedLogins& failed = {})
+      : state_(std::make_shared<State>(std::move(later), failed)) {}
 
   void accept(LoginGrant grant) const { answer({AuthResult::Kind::accepted, std::move(grant)}); }
   // `reason` is for the log: a few words without secrets, or nothing.
@@ -166,6 +169,8 @@ class LoginDecision {
   bool over() const;
   // Disables the login timeout. The authenticator must then enforce its own deadline.
   void keep_time() const { state_->timed = false; }
+  // The limit that a denial counts towards. The requester applies it, unless AuthResult::is_counted is set.
+  const FailedLogins& failed_logins() const { return state_->failed; }
   // Sets AuthResult::callout_account of the answer.
   void note_callout(const std::string& account) const;
 
@@ -178,7 +183,8 @@ class LoginDecision {
 
  private:
   struct State {
-    explicit State(Answer call) : later(std::move(call)) {}
+    State(Answer call, const FailedLogins& limit) : failed(limit), later(std::move(call)) {}
+    const FailedLogins failed;
     std::mutex mutex;
     Answer later;  // null: answered, or abandoned
     AuthResult verdict;

@@ -40,13 +40,12 @@ int64_t AddressSlot::excess(const Reactor& reactor) const {
 }
 
 bool AddressSlot::is_blocked(const Reactor& reactor) const {
-  const int64_t max = reactor.settings().options.max_failed_logins_per_minute;
-  return counted() && max > 0 && guard_->blocked(network_, max, reactor.now_ns());
+  return failed_logins(reactor).is_blocked(reactor.now_ns());
 }
 
-void AddressSlot::count_failed_login(const Reactor& reactor) const {
+FailedLogins AddressSlot::failed_logins(const Reactor& reactor) const {
   const int64_t max = reactor.settings().options.max_failed_logins_per_minute;
-  if (counted() && max > 0) guard_->login_failed(network_, max, reactor.now_ns());
+  return {max > 0 ? guard_ : nullptr, network_, max};
 }
 
 std::string AddressSlot::count_limit(Reactor& reactor, AbuseGuard::Limit limit) const {

@@ -34,7 +34,7 @@ class AddressSlot {
   int64_t excess(const Reactor& reactor) const;
   // True if so many logins of the address have failed that the next one has to wait.
   bool is_blocked(const Reactor& reactor) const;
-  void count_failed_login(const Reactor& reactor) const;
+  FailedLogins failed_logins(const Reactor& reactor) const;
   // Records that the client reached `limit`. Returns a log line, or empty if one was logged recently.
   std::string count_limit(Reactor& reactor, AbuseGuard::Limit limit) const;
 

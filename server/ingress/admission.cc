@@ -206,8 +206,15 @@ bool Admission::lacks_name() const {
   return client_.way_ == kPageClient && unnamed_ && settings().login_required(kPageClient);
 }
 
-void Admission::suspend_login_timeout() {
-  if (awaits_login_) reactor().timers().cancel(*this);
+void Admission::forget_login() {
+  if (client_.accepted_) {
+    client_.accepted_ = false;
+    client_.leave_account();
+    apply_grant({}, {});
+  }
+  // While a login is awaited, a reload does not start its timeout.
+  awaits_login_ = true;
+  reactor().timers().cancel(*this);
 }
 
 void Admission::log_in_by_http(Credentials credentials, PeerInfo::Headers headers,
@@ -276,24 +283,32 @@ void Admission::log_in(proto::Connect&& connect, bool connected) {
   client_.edit_details().token = !request->connect.auth_token.empty();
   unnamed_ = request->unnamed();
   if (lacks_name()) return deny("no_auth_user does not apply to the monitoring port");
-  if (!unnamed_ && limits_ != nullptr && limits_->address.is_blocked(reactor())) {
-    log_limit(AbuseGuard::Limit::logins);
-    was_blocked_ = true;
-    return client_.reject(CloseReason::auth_violation, proto::err::kMaxFailedLogins);
-  }
+  if (rejects_blocked_address()) return;
   if (rejects_for_memory(reactor().memory().clients().await_login(
           client_, bytes_of_request(*request), [this] { return reserve_connection(); })))
     return;
   authenticate(request);
 }
 
+FailedLogins Admission::failed_logins() const {
+  return unnamed_ || limits_ == nullptr ? FailedLogins()
+                                        : limits_->address.failed_logins(reactor());
+}
+
+bool Admission::rejects_blocked_address() {
+  if (!failed_logins().is_blocked(reactor().now_ns())) return false;
+  log_limit(AbuseGuard::Limit::logins);
+  was_blocked_ = true;
+  client_.reject(CloseReason::auth_violation, proto::err::kMaxFailedLogins);
+  return true;
+}
+
 LoginDecision Admission::new_decision(const RequestRef& request) {
   Reactor& home = reactor();
   const Logins& logins = Logins::of(home.broker());
   // The reactor may be destroyed once `answers` is closed.
-  return LoginDecision([&home, origin = client_.origin(), request,
-                        version = settings().login_version,
-                        answers = logins.answers](const AuthResult& result) {
+  auto later = [&home, origin = client_.origin(), request, version = settings().login_version,
+                answers = logins.answers](const AuthResult& result) {
     answers->post(home.mailbox(), [&home, origin, request, version, result] {
       auto* const client = static_cast<RemoteEndpoint*>(home.find(origin));
       if (client == nullptr) return;
@@ -303,7 +318,8 @@ LoginDecision Admission::new_decision(const RequestRef& request) {
       else
         client->admission().authenticate(request);
     });
-  });
+  };
+  return LoginDecision(std::move(later), failed_logins());
 }
 
 void Admission::authenticate(const RequestRef& request) {
@@ -327,6 +343,8 @@ void Admission::finish_login(const LoginRequest& request, AuthResult result) {
   using Kind = AuthResult::Kind;
   if (client_.closing_) return;
   decision_.reset();
+  // Parallel attempts may have reached the limit in the meantime. Then the client must not learn the result.
+  if (!result.is_counted && rejects_blocked_address()) return;
   if (result.kind == Kind::undecided) {
     log_denial(result.reason);
     announce_refusal(result, result.reason);
@@ -343,7 +361,7 @@ void Admission::finish_login(const LoginRequest& request, AuthResult result) {
   const bool lacks_proxy = result.grant.proxy_required && request.proxy.empty();
   if (result.kind != Kind::accepted || lacks_proxy) {
     if (!unnamed_ && result.guess) {
-      if (limits_ != nullptr) limits_->address.count_failed_login(reactor());
+      if (!result.is_counted) failed_logins().count(reactor().now_ns());
       Broker& broker = client_.broker_;
       broker.incidents.login_failed(request.host, client_.details().user,
                                     broker.wall_ns(reactor().now()));
@@ -386,8 +404,10 @@ void Admission::announce_refusal(const AuthResult& result, std::string_view why)
 void Admission::apply_grant(const LoginRequest& request, LoginGrant grant) {
   has_account_ = true;
   by_settings_ = grant.by_settings;
-  anonymous_ = is_anonymous(request);
   ClientDetails& details = client_.edit_details();
+  // An anonymous client that names its no_auth_user must not get that user's rate in addition to its own.
+  anonymous_ =
+      is_anonymous(request) || (anonymous_ && by_settings_ && grant.identity == details.identity);
   details.user = std::move(grant.user);
   details.identity = std::move(grant.identity);
   details.issued_ns = grant.issued_ns;

@@ -89,6 +89,9 @@ class Admission final : private net::Timer {
   [[nodiscard]] bool pace(size_t size, bool is_complete);
   // Charges what pace() or book() could not know. The next operation waits for it.
   void charge(size_t messages, size_t bytes);
+  // Call it after each parse of a compressed stream, if paces(). Bytes that decompression has added count towards the rate
+  // also in operations that pace() does not see. `parsed` bytes were handled, and `unparsed` ones remain.
+  void pace_inflated(size_t parsed, size_t unparsed);
   // The rate limit that JetStream applies to redeliveries and schedules of this client.
   proto::Permit::Rate rate() const;
   // True if an operation would have to wait for more than ten seconds.
@@ -114,8 +117,9 @@ class Admission final : private net::Timer {
   void log_in_by_http(Credentials credentials, PeerInfo::Headers headers, int64_t issued_ns);
   // True if the login was refused by max_failed_logins_per_minute, whatever its credentials were.
   bool was_blocked() const { return was_blocked_; }
-  // A request needs no login. Until the next log_in_by_http(), the deadlines of HTTP alone end the connection.
-  void suspend_login_timeout();
+  // A request needs no login, so that of an earlier request ends. Until the next log_in_by_http(), the deadlines of HTTP
+  // alone end the connection.
+  void forget_login();
   // A request has another X-Forwarded-For. True: the client's address has changed, so it has to log in again.
   bool change_client(const net::WsUpgrade& request);
   // After a response, stops counting a trusted proxy's connection for the client's address. False:
@@ -146,6 +150,9 @@ class Admission final : private net::Timer {
   bool charge_login();
   void count_address();
   void refuse_full_address();
+  FailedLogins failed_logins() const;
+  // Rejects the client and returns true if its address has reached max_failed_logins_per_minute.
+  bool rejects_blocked_address();
   void authenticate(const RequestRef& request);
   LoginDecision new_decision(const RequestRef& request);
   void await_decision(const LoginDecision& decision);

@@ -1,9 +1,11 @@
 // The part of Admission that enforces a user's publish rate.
+#include <algorithm>
 #include <cstddef>
 #include <cstdint>
 #include <memory>
 #include <optional>
 #include <string>
+#include <utility>
 
 #include "protocol/short_hash.h"
 #include "server/accounts/abuse_address.h"
@@ -20,6 +22,8 @@ namespace {
 
 // Each HTTP request that waits for its turn holds a connection.
 constexpr int64_t kLongestTurnNs = 10 * kNsPerSecond;
+// The verb, sizes and separators of a publish or subscription count towards no rate, with or without compression.
+constexpr size_t kFramingBytes = 32;
 
 }  // namespace
 
@@ -68,7 +72,8 @@ std::string Admission::shared_rate_key() const {
     const std::string account = client_.account().name + '\n';
     if (!client_.details().identity.empty()) return account + client_.details().identity;
     // A token without `sub` has only a name. Identities contain no tab, so the keys cannot collide.
-    if (!unnamed_ && !client_.details().user.empty())
+    // The settings check no name without an identity, so the client could choose a new one with each CONNECT.
+    if (!unnamed_ && !by_settings_ && !client_.details().user.empty())
       return account + '\t' + client_.details().user;
   }
   if (client_.way_.protocol != Protocol::http) return {};
@@ -83,12 +88,14 @@ std::string Admission::history_key() const {
 }
 
 RateBucket& Admission::bucket() {
-  std::shared_ptr<RateBucket>& own = limits_->bucket;
-  if (own != nullptr) return *own;
+  std::shared_ptr<RateBucket>& current = limits_->bucket;
+  if (current != nullptr) return *current;
   const std::string key = shared_rate_key();
-  own = key.empty() ? std::make_shared<RateBucket>()
-                    : Logins::of(client_.broker_).abuse.bucket_of(key, reactor().now_ns());
-  return *own;
+  if (key.empty() && limits_->own_bucket == nullptr)
+    limits_->own_bucket = std::make_shared<RateBucket>();
+  current = key.empty() ? limits_->own_bucket
+                        : Logins::of(client_.broker_).abuse.bucket_of(key, reactor().now_ns());
+  return *current;
 }
 
 // An operation is charged before it waits. So the connections of a user take turns, and none of them starves.
@@ -107,7 +114,21 @@ bool Admission::pace(size_t size, bool is_complete) {
   if (!is_complete) return true;
   if (*paid_until_ns > now_ns) pause_for(*paid_until_ns - now_ns);
   paid_until_ns.reset();
+  limits_->paced_bytes += size + kFramingBytes;
   return true;
+}
+
+// Bytes that have crossed the network are free, as without compression. So acknowledgements and pings cost nothing.
+void Admission::pace_inflated(size_t parsed, size_t unparsed) {
+  const size_t inflated = limits_->inflated_bytes + client_.stream_->take_inflated_bytes();
+  const size_t paced = std::min(parsed, std::exchange(limits_->paced_bytes, 0));
+  const size_t unpaid = std::min(parsed - paced, inflated);
+  limits_->inflated_bytes = std::min(inflated - unpaid, unparsed);
+  if (unpaid == 0) return;
+  const int64_t wait_ns = bucket().take(limits_->rates, unpaid, reactor().now_ns(), 0);
+  if (wait_ns == 0) return;
+  log_limit(AbuseGuard::Limit::rate);
+  pause_for(wait_ns);
 }
 
 void Admission::pause_for(int64_t wait_ns) {

@@ -155,8 +155,9 @@ class SocketEndpoint : public RemoteEndpoint {
   bool compresses_;       // the stream compresses its output
 
  private:
-  // After this many decompressed bytes, a client waits for the next turn. A plain socket has the same limit.
-  static constexpr uint32_t kInflatedAtOnce = 256 * 1024;
+  // After this many decompressed bytes, a peer waits for the next turn. A link has the limit of a plain socket. A client gets
+  // less, because a few hundred bytes from any visitor can fill it with costly operations.
+  static constexpr uint32_t kInflatedByLink = 256 * 1024, kInflatedByClient = 64 * 1024;
 
   struct WriteTimer final : net::Timer {
     explicit WriteTimer(SocketEndpoint& endpoint) : owner(endpoint) {}
@@ -244,6 +245,8 @@ class SocketEndpoint : public RemoteEndpoint {
   void process(std::string_view bytes) {
     const size_t unparsed = bytes.size();
     size_t operation_size = self().parse(bytes);
+    if (compresses_ && admission_.paces() && !closing_) [[unlikely]]
+      admission_.pace_inflated(unparsed - bytes.size(), bytes.size());
     if (reactor_.memory().has_limit() && !closing_) [[unlikely]] {
       UploadQueue& uploads = reactor_.memory().uploads();
       if (bytes.size() != unparsed) uploads.end(*this);
@@ -263,7 +266,7 @@ class SocketEndpoint : public RemoteEndpoint {
   // The stream's own limit for a turn counts compressed bytes, which may become a thousand times as many.
   void let_others_read(size_t n) {
     inflated_ += static_cast<uint32_t>(n);
-    if (inflated_ < kInflatedAtOnce || closing_) return;
+    if (inflated_ < (is_leaf() ? kInflatedByLink : kInflatedByClient) || closing_) return;
     inflated_ = 0;
     // The reactor's next turn ends this pause, unless another reactor is behind with the mail from here.
     reactor_.hold_congested(*this);

@@ -5,6 +5,7 @@
 """
 import base64
 import http.client
+import itertools
 import json
 import signal
 import sys
@@ -297,6 +298,45 @@ def test_health():
             wait_until(lambda: not failed_parts())
 
 
+def test_a_download_outlives_an_earlier_login():
+    """A proxy sends the requests of different visitors over one connection."""
+    size = 20_000_000
+    with ServerProcess(PIPIT, config=config()) as server:
+        film = server.ready().folder / "public" / "film"
+        film.parent.mkdir()
+        film.write_bytes(bytes(size))
+        text = server.config.read_text().replace("http_api: true", f'http_api: true, files: "{film.parent}"')
+        reloads = itertools.count(1)
+
+        def reload(changed):
+            server.config.write_text(changed.replace("audience: chat,", "audience: chat, leeway: 0,"))
+            server.send(signal.SIGHUP)
+            server.wait_log("Reloaded server configuration", next(reloads))
+
+        def publish(proxy, authorization):
+            proxy.request("POST", "/pub/a", b"", {"Authorization": authorization})
+            answer = proxy.getresponse()
+            answer.read()
+            return answer.status
+
+        reload(text)
+        short = token(exp=int(time.time()) + 6)
+        logins = [("Bearer " + short["auth_token"], short, lambda: None),
+                  ("Basic YmVuOnA=", password("ben"),
+                   lambda: ask(NatsClient(server.port(), **password("mod")), "BAN", identity="ben", duration="1h")),
+                  ("Basic ZXZlOnA=", password("eve"), lambda: reload(text.replace("user: eve", "user: ida")))]
+        for authorization, login, end_login in logins:
+            witness = logged_in(server.port(), login)
+            proxy = http.client.HTTPConnection("127.0.0.1", server.port("websocket clients"), timeout=PATIENCE_S)
+            equal(publish(proxy, authorization), 204)
+            proxy.request("GET", "/film")
+            download = proxy.getresponse()
+            end_login()
+            rest(witness)
+            equal(len(download.read()), size)
+            equal(publish(proxy, authorization), 401)
+
+
 def test_configuration():
     for text, cause in ((config(more=""), "set bans_file"), (config(more="jetstream {}"), "set bans_file"),
                         (config("nobody"), '"nobody" is neither'), (config("other"), '"other" is neither'),
@@ -307,5 +347,6 @@ def test_configuration():
 
 
 tap([("every port", test_every_port), ("reasons", test_reasons), ("only moderators", test_only_moderators),
-     ("logout", test_logout), ("limits", test_limits), ("health", test_health), ("configuration", test_configuration)]
+     ("logout", test_logout), ("limits", test_limits), ("health", test_health), ("configuration", test_configuration),
+     ("a download outlives the login of an earlier request", test_a_download_outlives_an_earlier_login)]
     + [("wills", test_wills)] * HAS_MQTT, at_once=3)

@@ -173,6 +173,16 @@ TEST_CASE("nothing is checked for clients that have left") {
   CHECK(held.go() == std::vector<std::string>{"here b: no"});
 }
 
+TEST_CASE("nothing is checked for an address that is blocked") {
+  AuthWorker worker;
+  std::promise<AuthVerdict> answer;
+  worker.post(token_rules("right"), {"", "", "right"}, "here",
+              {.done = [&](AuthVerdict verdict) { answer.set_value(verdict); },
+               .is_blocked = [] { return true; }});
+  CHECK(answer.get_future().get() == AuthVerdict::late);
+  CHECK(!worker.equals_accepted(token_rules("right"), {"", "", "right"}).has_value());
+}
+
 TEST_CASE("several threads check at a time") {
   test::Latch both(2);  // each needs the other one to run
   AuthWorker worker(2);
@@ -195,17 +205,17 @@ TEST_CASE("credentials of a user are in memory once, for as long as a client kee
 TEST_CASE("what was right once is known, under the same rules and to the letter") {
   const Secret rules = user_rules("joe", "secret");
   AuthWorker worker;
-  CHECK_FALSE(worker.accepted_before(rules, {"joe", "secret", ""}));
+  CHECK(!worker.equals_accepted(rules, {"joe", "secret", ""}).has_value());
   CHECK(verdict_of(worker, rules, {"joe", "wrong", ""}) == kNo);
-  CHECK_FALSE(worker.accepted_before(rules, {"joe", "wrong", ""}));
+  CHECK(!worker.equals_accepted(rules, {"joe", "wrong", ""}).has_value());
   CHECK(verdict_of(worker, rules, {"joe", "secret", ""}) == kYes);
-  CHECK(worker.accepted_before(rules, {"joe", "secret", ""}));
-  CHECK_FALSE(worker.accepted_before(rules, {"joe", "secre", "t"}));
-  CHECK_FALSE(worker.accepted_before(rules, {"joes", "ecret", ""}));
-  CHECK_FALSE(worker.accepted_before(rules, {"", "", ""}));
-  CHECK_FALSE(worker.accepted_before(user_rules("joe", "other"), {"joe", "secret", ""}));
+  CHECK(worker.equals_accepted(rules, {"joe", "secret", ""}) == true);
+  CHECK(worker.equals_accepted(rules, {"joe", "secre", "t"}) == false);
+  CHECK(worker.equals_accepted(rules, {"joes", "ecret", ""}) == false);
+  CHECK(worker.equals_accepted(rules, {"", "", ""}) == false);
+  CHECK(!worker.equals_accepted(user_rules("joe", "other"), {"joe", "secret", ""}).has_value());
   CHECK(verdict_of(worker, rules, {"joe", "wrong", ""}) == kNo);
-  CHECK(worker.accepted_before(rules, {"joe", "secret", ""}));
+  CHECK(worker.equals_accepted(rules, {"joe", "secret", ""}) == true);
 }
 
 TEST_CASE("a check whose turn comes too late is not made, unless the answer is known") {

@@ -427,7 +427,7 @@ Delivered HttpConnection::deliver_alike(const router::SubRef& ref, const proto::
 // ---- Files.
 
 Refusal HttpConnection::serve_public(const net::HttpHead& head, bool asks_health) {
-  admission_.suspend_login_timeout();
+  login_.forget();
   if (!asks_health && reactor_.settings().options.websocket.files.empty())
     return {404, "this port serves WebSockets"};
   if (head.method != "GET" && !head_only_)

@@ -60,6 +60,11 @@ void RequestLogin::log_in() {
                             shown.issued_ns);
 }
 
+void RequestLogin::forget() {
+  digest_.reset();
+  admission_.forget_login();
+}
+
 Refusal RequestLogin::issue_token(const std::shared_ptr<MemoryOwner>& owner, int64_t now_ns,
                                   std::string& token) {
   shown_->issued_ns = net::unix_clock_ns();

@@ -29,6 +29,8 @@ class RequestLogin {
   // After identify(): true if the request has to wait for log_in(). A login that fails closes the connection.
   bool is_due() const { return is_due_; }
   void log_in();
+  // Call it instead of identify() for a public request. The expiry or ban of an earlier visitor must not end it.
+  void forget();
   // For POST /token: sets `token` to a new one for the credentials of the request. It is charged to `owner`, which may be null.
   Refusal issue_token(const std::shared_ptr<MemoryOwner>& owner, int64_t now_ns,
                       std::string& token);

@@ -78,8 +78,11 @@ bool CalloutAuthenticator::authenticate(const Settings& now,
   if (!now.options.auth_callout.enabled()) return false;
   const auto waiting = std::make_shared<const Case>(Case{request, decision, broker_.settings()});
   decision.keep_time();  // the other authenticators and the callout have their own timeouts
+  // A wrong password is a failure only for the service's own users. The service may accept the others.
+  const bool is_own = has(now.options.auth_callout.auth_users, request->connect.user);
   const LoginDecision first(
-      [this, waiting](const AuthResult& verdict) { consider(waiting, verdict); });
+      [this, waiting](const AuthResult& verdict) { consider(waiting, verdict); },
+      is_own ? decision.failed_logins() : FailedLogins());
   Logins::of(broker_).authenticate(now, request, first, AuthMethod::jwt);
   AuthResult verdict;
   if (first.settle(verdict)) consider(waiting, verdict);
