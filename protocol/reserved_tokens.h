@@ -8,6 +8,9 @@ namespace pipit::proto {
 inline constexpr std::string_view kReservedTokens[] = {"$JS",    "$KV",    "$O",  "$SYS", "$MQTT",
                                                        "$PIPIT", "_INBOX", "_R_", "_GR_"};
 
+// The prefix of the reply subjects of the server's internal clients, which never cross a link.
+inline constexpr std::string_view kLocalInboxes = "_INBOX.$LOCAL.";
+
 // As the first token of a rule in a `reply` list, which cannot deny, this matches any other token.
 inline constexpr std::string_view kAnyUnreserved = "*(unreserved)";
 

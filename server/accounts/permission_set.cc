@@ -5,6 +5,7 @@
 
 #include "pipit/result.h"
 #include "protocol/ascii.h"
+#include "protocol/mqtt/copy_subjects.h"
 #include "protocol/quote.h"
 #include "protocol/reserved_tokens.h"
 #include "protocol/subject.h"
@@ -36,6 +37,14 @@ size_t bytes_of_list(const std::vector<std::string>& texts) {
   size_t sum = heap_bytes(texts.capacity() * sizeof(std::string));
   for (const std::string& text : texts) sum += string_bytes(text.size());
   return sum;
+}
+
+// True if `subject` matches an MQTT copy of a message that matches `pattern`.
+bool collides_with_copies(std::string_view pattern, std::string_view subject) {
+  return std::ranges::any_of(proto::mqtt::kCopyKinds, [&](const proto::mqtt::CopyKind& kind) {
+    std::string copies(kind.prefix);
+    return proto::collide(copies.append(kind.names_stream ? "*." : "").append(pattern), subject);
+  });
 }
 
 uint64_t random_number() {
@@ -191,7 +200,7 @@ std::vector<std::string> SubjectRules::patterns() const {
   return all;
 }
 
-PermissionSet::PermissionSet(const Permissions& permissions, bool filters)
+PermissionSet::PermissionSet(const Permissions& permissions, bool filters, Holder holder)
     : number_(random_number()),
       publish_allow_(permissions.publish.allow, filters),
       publish_deny_(permissions.publish.deny),
@@ -200,7 +209,8 @@ PermissionSet::PermissionSet(const Permissions& permissions, bool filters)
       max_responses_(permissions.max_responses),
       responses_expire_ns_(permissions.responses_expire_ns),
       max_consumers_(permissions.max_consumers),
-      filters_(filters) {
+      filters_(filters),
+      denies_copies_(holder == Holder::client) {
   if (!permissions.reply.empty()) replies_ = std::make_unique<SubjectRules>(permissions.reply);
   for (const std::string& pattern : permissions.reply)
     has_templates_ |= pattern.find("{{") != pattern.npos;
@@ -236,10 +246,17 @@ Permissions PermissionSet::permissions() const {
           max_consumers_};
 }
 
+std::string_view PermissionSet::original_of(std::string_view subject) const {
+  return subject.starts_with('$') && denies_copies_ ? proto::mqtt::subject_in_copy(subject)
+                                                    : std::string_view();
+}
+
 bool PermissionSet::may_publish(std::string_view subject) const {
   const bool allowed =
       publish_allow_.empty() ? max_responses_ == 0 : publish_allow_.find(subject, true);
-  return allowed && !publish_deny_.find(subject, true);
+  if (!allowed || publish_deny_.find(subject, true)) return false;
+  const std::string_view original = original_of(subject);
+  return original.empty() || !publish_deny_.find(original, true);
 }
 
 bool PermissionSet::may_reply_to(std::string_view subject) const {
@@ -273,15 +290,22 @@ std::vector<std::string> PermissionSet::readable() const {
 
 bool PermissionSet::denied(std::string_view subject, std::string_view queue) const {
   if (subscribe_deny_.empty()) return false;
-  const SubjectRules::Found found = subscribe_deny_.find(subject, queue, true);
-  return found.plain || (!queue.empty() && found.queue);
+  const auto has_rule = [&](std::string_view name) {
+    const SubjectRules::Found found = subscribe_deny_.find(name, queue, true);
+    return found.plain || (!queue.empty() && found.queue);
+  };
+  const std::string_view original = original_of(subject);
+  return has_rule(subject) || (!original.empty() && has_rule(original));
 }
 
 bool PermissionSet::overlaps_deny(std::string_view subject, std::string_view queue) const {
   if (filters_ && queue.empty()) return true;
+  const bool may_match_copies =
+      denies_copies_ && (subject.starts_with('$') || subject.starts_with('*'));
   return (!queue.empty() || proto::has_wildcard(subject)) &&
-         std::ranges::any_of(subscribe_denied_, [subject](const std::string& pattern) {
-           return proto::collide(pattern, subject);
+         std::ranges::any_of(subscribe_denied_, [&](const std::string& pattern) {
+           return proto::collide(pattern, subject) ||
+                  (may_match_copies && collides_with_copies(pattern, subject));
          });
 }
 

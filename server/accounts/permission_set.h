@@ -64,9 +64,14 @@ class SubjectRules {
 
 class PermissionSet : public std::enable_shared_from_this<PermissionSet> {
  public:
+  // A client's `deny` rule also covers the MQTT copies of its subjects (protocol/mqtt/copy_subjects.h). A link has its
+  // own rules for those.
+  enum class Holder : uint8_t { client, link };
+
   // `filters`: every subscription without a queue is granted, and gets only the messages that the rules allow.
   // The `allow` lists match as the filters of MQTT do: see SubjectRules.
-  explicit PermissionSet(const Permissions& permissions, bool filters = false);
+  explicit PermissionSet(const Permissions& permissions, bool filters = false,
+                         Holder holder = Holder::client);
 
   // A random identifier that is unique among all sets, and never 0.
   uint64_t number() const { return number_; }
@@ -112,6 +117,8 @@ class PermissionSet : public std::enable_shared_from_this<PermissionSet> {
   void offer_owner(const std::shared_ptr<MemoryOwner>& owner) const;
 
  private:
+  // The other subject whose `deny` rules apply to `subject`. Empty: there is none.
+  std::string_view original_of(std::string_view subject) const;
   bool denied(std::string_view subject, std::string_view queue) const;
 
   const uint64_t number_;
@@ -119,7 +126,7 @@ class PermissionSet : public std::enable_shared_from_this<PermissionSet> {
   std::vector<std::string> subscribe_denied_;
   std::unique_ptr<const SubjectRules> replies_;  // null: all are allowed
   int64_t max_responses_, responses_expire_ns_, max_consumers_;
-  bool filters_, has_templates_ = false;
+  bool filters_, denies_copies_, has_templates_ = false;
   mutable MemoryCharge charge_;  // changed only by whoever empties unowned_bytes_
   mutable std::atomic<size_t> unowned_bytes_{0};
 };

@@ -64,6 +64,13 @@ std::string_view without_queue(std::string_view rule) {
   return rule.substr(0, rule.find_first_of(proto::kWhitespace));
 }
 
+// True if the second token of `rule` is that of the server's own inboxes, and the first one matches theirs.
+bool names_local_inboxes(std::string_view rule) {
+  const std::string_view local = proto::kLocalInboxes;
+  return rule.starts_with(local) ||
+         (rule.starts_with("*.") && rule.substr(1).starts_with(local.substr(local.find('.'))));
+}
+
 bool is_wide_template(std::string_view rule) {
   return rule.starts_with("*.") && without_queue(rule).find(kTemplateOpen) != rule.npos;
 }
@@ -108,6 +115,7 @@ bool fits_token(std::string_view value) {
 }
 
 bool becomes_reserved(std::string_view rule, std::string_view filled) {
+  if (names_local_inboxes(filled) && !names_local_inboxes(rule)) return true;
   const std::string_view given = rule.substr(0, rule.find(kTemplateOpen));
   if (given.size() == rule.size() || given.find_first_of(". \t") != given.npos) return false;
   const std::string_view token = filled.substr(0, filled.find_first_of(". \t"));

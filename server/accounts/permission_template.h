@@ -29,7 +29,8 @@ std::string split_template(std::string_view text, std::vector<TemplatePart>& par
 // True if the value fits into one subject token and is not a wildcard.
 bool fits_token(std::string_view value);
 
-// True if expanding `rule` to `filled` made its first token a server prefix ("$JS") or an inbox.
+// True if expanding `rule` to `filled` made its first token a server prefix ("$JS") or an inbox, or made it
+// name proto::kLocalInboxes.
 bool becomes_reserved(std::string_view rule, std::string_view filled);
 
 // The filled rules of one `allow` or `reply` list. A wide rule is a template that begins with a wildcard: "*.{{name()}}.>" would

@@ -28,8 +28,6 @@ inline constexpr uint64_t kOfFronts = uint64_t{1} << 60;
 // The endpoint is an internal client of a part. Links do not send its messages, with the exceptions in
 // server/parts/leaf/local_traffic.h.
 inline constexpr uint64_t kLocalClient = uint64_t{1} << 59;
-// The prefix of such a client's reply subjects, which never cross a link.
-inline constexpr std::string_view kLocalInboxes = "_INBOX.$LOCAL.";
 // The bits of a client's cid that are not part of its number.
 inline constexpr uint64_t kClientFlags = kStoresOwnMessages | kLocalClient;
 inline constexpr int kClusterShift = 40;

@@ -7,10 +7,13 @@
 #pragma once
 #include <string_view>
 
+#include "protocol/mqtt/copy_subjects.h"
+
 namespace pipit {
 
-inline constexpr std::string_view kMqttSubjects = "$MQTT.", kMqttQueued = "$MQTT.msgs.",
-                                  kMqttRetained = "$MQTT.rmsgs.";
+inline constexpr std::string_view kMqttSubjects = "$MQTT.",
+                                  kMqttQueued = proto::mqtt::kQueuedCopies,
+                                  kMqttRetained = proto::mqtt::kRetainedCopies;
 // This header carries the publisher's QoS on each message from an MQTT client.
 inline constexpr std::string_view kMqttQosHeader = "Nmqtt-Pub";
 

@@ -8,6 +8,7 @@
 #include <utility>
 
 #include "protocol/limits.h"
+#include "protocol/reserved_tokens.h"
 #include "server/auth/login.h"
 #include "server/auth/logins.h"
 #include "server/broker/broker.h"
@@ -224,7 +225,7 @@ Result<std::shared_ptr<ClientLink>> make_client(Broker& broker, Reactor& home,
   const uint64_t cid =
       broker.next_cid.fetch_add(1, std::memory_order_relaxed) | (is_local ? kLocalClient : 0);
   const std::string inbox =
-      std::string(is_local ? kLocalInboxes : "_INBOX.") + make_unique_id() + ".";
+      std::string(is_local ? proto::kLocalInboxes : "_INBOX.") + make_unique_id() + ".";
   auto link = std::make_shared<ClientLink>(
       home.doorbell(), broker.client_limits_of(account), home.slabs(), broker.memory.call_budget(),
       ClientLink::Identity{cid, inbox, options, std::move(grant)});

@@ -5,6 +5,7 @@ rights_test.py PIPIT [CASE]
 """
 
 import contextlib
+import json
 import re
 import socket
 import ssl
@@ -17,7 +18,7 @@ from pathlib import Path
 from tests.mqtt.device import PUBREL, Device
 from tests.support.nats_client import NatsClient
 from tests.support.nkeys import account_jwt, jwt, key, user_jwt
-from tests.support.server_process import PATIENCE_S, ServerProcess, WebSocket, check, equal, tap, wait_until
+from tests.support.server_process import PATIENCE_S, Client, ServerProcess, WebSocket, check, equal, tap, wait_until
 
 PIPIT = str(Path(sys.argv[1]).resolve())
 LISTEN = 'listen: 127.0.0.1:-1\nhttp: 127.0.0.1:-1\njetstream { store_dir: "@DIR@/js", max_mem: 64M, max_file: 1G }\n'
@@ -337,6 +338,35 @@ def case_a_member_of_a_group_takes_no_share_of_a_parent_that_it_may_not_read():
             below.goodbye()
             below = device(home, "below", clean=False, user="below", password="x")
             equal(below.waiting(), [])
+
+
+def case_deny_rules_cover_the_copies_of_messages():
+    users = """mqtt { listen: 127.0.0.1:-1, no_auth_user: all }
+    authorization { users: [ { user: all }
+      { user: guest, permissions { publish { deny: "doors.>" }, subscribe { deny: "doors.>" } } }
+      { user: keeper, permissions { publish: "$MQTT.rmsgs.>" } } ] }"""
+    with server(users) as home, NatsClient(home.port(), user="guest") as guest:
+        stream = {"name": "HOME", "subjects": ["doors.code", "lamps.code"], "metadata": {"pipit.mqtt_ack": "true"}}
+        NatsClient(home.port(), user="all").request("$JS.API.STREAM.CREATE.HOME", json.dumps(stream))
+        door = device(home, "door", clean=False)
+        door.subscribe("+/code", qos=1)
+        guest.subscribe("$MQTT.>")
+        for topic in ("doors/code", "lamps/code"):
+            device(home, "panel").publish(topic, topic, qos=1, retain=True)
+        seen = set()
+        while not {b"$MQTT.rmsgs.lamps.code", b"$MQTT.stream.HOME.lamps.code"} <= seen:
+            message = guest.next()
+            check(b"doors/code" not in message.data, message)
+            seen.add(message.subject)
+        writer = Client(home.port(), user="guest", protocol=0)
+        for copy in ("msgs", "rmsgs", "stream.HOME"):
+            subject = f"$MQTT.{copy}.doors.code"
+            writer.send(f"PUB {subject} 4\r\nopen\r\nSUB {subject} 1")
+            equal(writer.flush(), [f"-ERR 'Permissions Violation for {what} to \"{subject}\"'"
+                                   for what in ("Publish", "Subscription")])
+        keeper = Client(home.port(), user="keeper", protocol=0)
+        keeper.send("PUB $MQTT.rmsgs.doors.code 0\r\n")
+        equal(keeper.flush(), [])
 
 
 def main():

@@ -267,6 +267,18 @@ TEST_CASE("no claim makes a rule for the server's subjects or for inboxes") {
   CHECK(rights({}, {"{{claim(t)}}.>"}, teams).value().publish.deny.size() == 6);
 }
 
+TEST_CASE("no claim makes a rule for the server's own inboxes") {
+  const char* const claims = R"({"sub":"$LOCAL","rest":"LOCAL","t":["$LOCAL","$LOCALE","ann"]})";
+  for (const char* rule :
+       {"_INBOX.{{claim(sub)}}.>", "_INBOX.${{claim(rest)}}.*.*", "*.{{claim(sub)}}.>"})
+    CHECK(rights({rule}, {}, claims).value().publish.deny == Subjects{">"});
+  CHECK(rights({"_INBOX.{{claim(t)}}.>", "$KV.{{claim(sub)}}.>", "_INBOX.$LOCAL.{{claim(rest)}}"},
+               {}, claims)
+            .value()
+            .publish.allow ==
+        Subjects{"_INBOX.$LOCALE.>", "_INBOX.ann.>", "$KV.$LOCAL.>", "_INBOX.$LOCAL.LOCAL"});
+}
+
 TEST_CASE("a template is refused where it is written") {
   for (const char* text :
        {"{{claim(sub)", "{{name()}}", "{{claim()}}", "{{}}", "a {{claim(x)}} {{"})

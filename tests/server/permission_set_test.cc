@@ -97,6 +97,31 @@ bool naive_publish(const Permissions& of, const std::string& subject) {
 
 }  // namespace
 
+TEST_CASE("a client's deny rule covers the MQTT copies of its subjects, and a link's does not") {
+  const Permissions rules{.publish = {.deny = {"doors.>"}},
+                          .subscribe = {.deny = {"doors.>", "jobs q"}}};
+  const PermissionSet client(rules), link(rules, false, PermissionSet::Holder::link);
+  for (const std::string copy :
+       {"$MQTT.msgs.", "$MQTT.rmsgs.", "$MQTT.stream.S.", "$MQTT.outbox.S."}) {
+    CHECK_FALSE(client.may_publish(copy + "doors.open"));
+    CHECK_FALSE(client.may_subscribe(copy + "doors.*", {}));
+    CHECK_FALSE(client.may_receive(copy + "doors.open", {}));
+    CHECK_FALSE(client.may_receive(copy + "jobs", "q"));
+    CHECK(client.may_read(copy + "jobs"));
+    CHECK(client.may_publish(copy + "lamps.doors.on"));
+    CHECK(client.may_subscribe(copy + ">", {}));
+    CHECK(client.overlaps_deny(copy + "*.open", {}));
+    CHECK_FALSE(client.overlaps_deny(copy + "lamps.>", {}));
+    CHECK(link.may_publish(copy + "doors.open"));
+    CHECK(link.may_read(copy + "doors.open"));
+  }
+  CHECK(client.may_publish("$MQTT.stream.doors.open"));
+  CHECK(client.overlaps_deny("*.msgs.>", {}));
+  CHECK(client.permissions() == rules);
+  CHECK_FALSE(
+      PermissionSet({.publish = {.allow = {"doors.>"}}}).may_publish("$MQTT.msgs.doors.open"));
+}
+
 TEST_CASE("rights agree with a naive reading of the rules") {
   Random random(7);
   PermissionCache verdicts;

@@ -16,7 +16,7 @@ namespace pipit {
 void LeafLink::allow_forwarding(SubjectPermissions sent) {
   Permissions rights;
   rights.publish = std::move(sent);
-  forwards_ = std::make_unique<const PermissionSet>(rights);
+  forwards_ = std::make_unique<const PermissionSet>(rights, false, PermissionSet::Holder::link);
   constexpr uint32_t kSubjects = 1024;
   forwarded_ = std::make_unique<router::MatchCache>(account().interest, kSubjects);
 }

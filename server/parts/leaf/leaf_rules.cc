@@ -64,10 +64,10 @@ LeafRules::LeafRules(SubjectPermissions sent, SubjectPermissions taken, bool enf
     sends_ordinary_ = false;
     rights.subscribe = std::move(sent);
   }
-  sent_ = std::make_unique<const PermissionSet>(rights);
+  sent_ = std::make_unique<const PermissionSet>(rights, false, PermissionSet::Holder::link);
   rights.publish = taken;
   rights.subscribe = {{}, std::move(taken.deny)};
-  taken_ = std::make_unique<const PermissionSet>(rights);
+  taken_ = std::make_unique<const PermissionSet>(rights, false, PermissionSet::Holder::link);
 }
 
 bool LeafRules::allows_ordinary(const SubjectPermissions& rules) {

@@ -13,6 +13,7 @@
 #include <string_view>
 
 #include "protocol/message.h"
+#include "protocol/reserved_tokens.h"
 #include "server/broker/link_id.h"
 #include "server/broker/mqtt_subjects.h"
 
@@ -21,7 +22,7 @@ namespace pipit {
 // `subject` may have wildcards. Then the result is true only if all subjects that it matches are local.
 inline bool is_local_subject(std::string_view subject) {
   if (!subject.starts_with('$'))
-    return subject.starts_with('_') && subject.starts_with(kLocalInboxes);
+    return subject.starts_with('_') && subject.starts_with(proto::kLocalInboxes);
   constexpr std::string_view kFigures = "$SYS.broker.";
   if (!subject.starts_with(kFigures)) return subject.starts_with("$JS.ACK.$MQTT_");
   // Mosquitto's bridges are clients, and publish their state under "connection".

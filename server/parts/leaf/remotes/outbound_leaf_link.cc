@@ -124,7 +124,7 @@ LeafRules OutboundLeafLink::take_rules(const proto::LeafInfo& info) {
 bool OutboundLeafLink::allows(const proto::LeafSubjects& rules, std::string_view subject) {
   Permissions rights;
   rights.publish = {rules.allow, rules.deny};
-  return PermissionSet(rights).may_publish(subject);
+  return PermissionSet(rights, false, PermissionSet::Holder::link).may_publish(subject);
 }
 
 void OutboundLeafLink::on_announced() {
