@@ -31,10 +31,12 @@ PartSet ids_of(const PartList& parts) {
 }
 
 void validate(const Options& options, const PartList& parts, ConfigFaults& faults) {
-  if (!validate_paths(options, faults)) return;
-  validate_core(options, ids_of(parts), faults);
-  for (const PartType* const part : parts)
-    if (part->validate != nullptr) part->validate(options, faults);
+  if (validate_paths(options, faults)) {
+    validate_core(options, ids_of(parts), faults);
+    for (const PartType* const part : parts)
+      if (part->validate != nullptr) part->validate(options, faults);
+  }
+  faults.hide_environment(options);
 }
 
 Result<void> check_options(const Options& options, const PartList& parts, const char* where) {

@@ -23,11 +23,30 @@ std::string shown_path(const std::string& path) {
   const bool has_block = after_name != std::string::npos && path[after_name] != '}';
   if (is_key_text(path) || path.find('\n') != std::string::npos || has_block)
     return "(text, not a file name)";
+  if (path.find("://") != std::string::npos) return shown_url(path);
   // Secret stores often return a key as one line of base64.
   constexpr size_t kShortestKey = 64;
   const bool may_be_key =
       path.size() >= kShortestKey && path.front() != '/' && proto::base64_decode(path).has_value();
   return may_be_key ? "(base64 text, not a file name)" : path;
+}
+
+// A password may contain any unescaped character, so the credentials end only at the last '@'.
+std::string shown_url(std::string_view text) {
+  constexpr size_t kNone = std::string_view::npos;
+  const size_t scheme = text.find(':'), query = text.find('?');
+  const size_t begin =
+      scheme < query && scheme < text.find('@') && text.substr(scheme).starts_with("://")
+          ? scheme + 3
+          : 0;
+  const size_t at = text.rfind('@');
+  std::string shown(text.substr(0, begin));
+  if (at != kNone) shown += "[REDACTED]";
+  // An '@' after a '?' may end a password, or be part of the query.
+  if (at != kNone && at > query) return shown;
+  shown += text.substr(0, query).substr(at == kNone ? begin : at);
+  if (query != kNone) shown += "?[REDACTED]";
+  return shown;
 }
 
 }  // namespace pipit::net

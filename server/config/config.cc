@@ -39,6 +39,7 @@
 #include "server/https/host_port.h"
 #include "server/threads/mailbox.h"
 #include "transport/platform/file.h"
+#include "transport/shown_path.h"
 #include "transport/ws_handshake.h"
 
 namespace pipit {
@@ -58,7 +59,7 @@ bool is_valid_name(std::string_view name) {
 std::string fault_of_origin(const std::string& origin) {
   net::WsOrigin parsed;
   if (net::parse_origin(origin, parsed)) return {};
-  return "\"" + origin +
+  return "\"" + net::shown_url(origin) +
          "\" is not an origin such as https://app.example.org, https://*.example.org:8443 or "
          "capacitor://localhost";
 }
@@ -361,8 +362,10 @@ void validate_algorithms(const Options& options, ConfigFaults& faults) {
 }
 
 // `origins` has the names of the files.
-void read_tree(ConfigValue& root, std::shared_ptr<ConfigOrigins> origins, Options& options,
-               ProcessOptions& process, ConfigFaults& faults) {
+void read_tree(ConfigValue& root, const ConfigParser& parser,
+               std::shared_ptr<ConfigOrigins> origins, Options& options, ProcessOptions& process,
+               ConfigFaults& faults) {
+  origins->environment = parser.environment_texts();
   origins->options = std::move(options);
   origins->process = std::move(process);
   origins->options.origins = origins->process.origins = nullptr;
@@ -374,6 +377,7 @@ void read_tree(ConfigValue& root, std::shared_ptr<ConfigOrigins> origins, Option
   options = std::move(origins->options);
   process = std::move(origins->process);
   options.origins = process.origins = std::move(origins);
+  faults.hide_environment(options);
 }
 
 bool is_utf8_text(std::string_view text) {
@@ -389,8 +393,9 @@ void parse_config_file(const std::string& path, Options& options, ProcessOptions
   options.config_file = path;
   auto origins = std::make_shared<ConfigOrigins>();
   ConfigValue root;
-  if (ConfigParser(origins->files, faults.errors, faults.notices).parse_file(path, root))
-    read_tree(root, std::move(origins), options, process, faults);
+  ConfigParser parser(origins->files, faults.errors, faults.notices);
+  if (parser.parse_file(path, root))
+    read_tree(root, parser, std::move(origins), options, process, faults);
 }
 
 Result<void> ConfigFaults::result(const char* where) const {
@@ -398,6 +403,16 @@ Result<void> ConfigFaults::result(const char* where) const {
   std::string text;
   for (const std::string& fault : errors) text += (text.empty() ? "" : "\n") + fault;
   return Error{Errc::invalid_config, 0, where, std::move(text)};
+}
+
+void ConfigFaults::hide_environment(const Options& options) {
+  if (options.origins == nullptr) return;
+  for (const auto& [name, value] : options.origins->environment)
+    for (const std::string& shown : {proto::quoted(value), '"' + value + '"'})
+      for (std::vector<std::string>* const list : {&errors, &warnings, &notices})
+        for (std::string& text : *list)
+          for (size_t at = 0; (at = text.find(shown, at)) != std::string::npos; at += name.size())
+            text.replace(at, shown.size(), '$' + name);
 }
 
 Result<Options> parse_options(std::string_view text) noexcept {
@@ -427,9 +442,9 @@ void parse_config_text(std::string_view text, const std::string& name, Options& 
   options.config_file = name;
   auto origins = std::make_shared<ConfigOrigins>();
   ConfigValue root;
-  if (ConfigParser(origins->files, faults.errors, faults.notices)
-          .parse_text(std::string(text), name, "", root))
-    read_tree(root, std::move(origins), options, process, faults);
+  ConfigParser parser(origins->files, faults.errors, faults.notices);
+  if (parser.parse_text(std::string(text), name, "", root))
+    read_tree(root, parser, std::move(origins), options, process, faults);
 }
 
 uint32_t connect_line_limit(const Options& options) {
@@ -499,7 +514,8 @@ void validate_core(const Options& options, PartSet parts, ConfigFaults& faults) 
   validate_listeners(options, faults);
   for (const std::string* address : {&options.client_advertise, &options.websocket.advertise})
     if (!parse_host_port(*address))
-      fault(at(*address), "cannot advertise \"" + *address + "\": expected host:port");
+      fault(at(*address),
+            "cannot advertise \"" + net::shown_url(*address) + "\": expected host:port");
   if (options.max_pending <= 0 || options.max_control_line == 0)
     fault(nullptr, "max_pending and max_control_line must be positive");
   if (options.ping_interval_ns <= 0) fault(nullptr, "ping_interval must be positive");

@@ -38,6 +38,9 @@ struct ConfigFaults {
   std::vector<std::string> warnings;  // the same form; they fail `-t` but not a start
   std::vector<std::string> notices;   // the same form; warnings in the log that fail nothing
 
+  // Replaces each quoted value that `options` got from the environment by the name of its variable. It may be a secret
+  // that was given to the wrong key.
+  void hide_environment(const Options& options);
   // Errc::invalid_config with every error, a line each; fine if there is none.
   Result<void> result(const char* where) const;
 };

@@ -26,6 +26,10 @@
 namespace pipit {
 namespace {
 
+// It does not repeat the URL, which may contain a secret.
+constexpr const char* kInvalidUrl =
+    "could not parse a url of leafnodes; percent-encode / ? # and % in a password or token";
+
 class LeafnodesReader : private ConfigReader {
  public:
   LeafnodesReader(ConfigOrigins& origins, ConfigFaults& faults)
@@ -144,7 +148,7 @@ class LeafnodesReader : private ConfigReader {
     const Handler urls = [this, &out](const ConfigValue& value) {
       strings(value, out.urls);
       for (const std::string& url : out.urls)
-        if (!parse_leaf_url(url)) error(value.at, "could not parse a url of leafnodes");
+        if (!parse_leaf_url(url)) error(value.at, kInvalidUrl);
     };
     const Handler imports = subjects(out.deny_imports), exports = subjects(out.deny_exports);
     const Handler no_effect = [](const ConfigValue&) {};
@@ -324,7 +328,10 @@ void validate_leafnodes(const Options& options, ConfigFaults& faults) {
         (void)expand_account_hash(subject, remote.account, {}, bad_function, "any");
     if (!bad_function.empty()) fault("deny_imports or deny_exports: " + bad_function);
     if (const LeafProxy& proxy = remote.proxy; !proxy.url.empty()) {
-      if (!parse_proxy_url(proxy.url)) fault("proxy URL scheme must be http, and a host is needed");
+      if (!parse_proxy_url(proxy.url))
+        fault(
+            "proxy URL scheme must be http, and a host is needed; credentials belong in username "
+            "and password");
       if (proxy.user.empty() != proxy.password.empty())
         fault("proxy username and password must both be specified or both be empty");
     }
@@ -332,7 +339,7 @@ void validate_leafnodes(const Options& options, ConfigFaults& faults) {
     std::string name = remote.account + '\n' + remote.credentials;
     for (const std::string& text : remote.urls) {
       const auto url = parse_leaf_url(text);
-      if (!url) fault("could not parse a url of leafnodes");
+      if (!url) fault(kInvalidUrl);
       if (url && url->websocket) ++websockets;
       name += '\n' + text;
     }

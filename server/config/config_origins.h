@@ -10,6 +10,7 @@
 // There may be 100,000 users, so paths and what was read are kept as hashes.
 #pragma once
 #include <cstdint>
+#include <map>
 #include <mutex>
 #include <string>
 #include <string_view>
@@ -42,6 +43,7 @@ struct ConfigOrigins {
   };
   ConfigFiles files;  // where `at` points to
   Places places, process_places;
+  std::map<std::string, std::string> environment;  // see ConfigParser::environment_texts()
 
   // While a configuration is read: the options so far, and the places of their fields, by address. A
   // list has its final size before fields of its elements are noted.

@@ -135,10 +135,23 @@ class ConfigText {
           name + " is part of the text, although it is invisible or looks like a space"));
     return take(out);
   }
-  bool fail(std::string_view what) { return fail_at(where_, what); }
+  bool fail(const char* what) { return fail_at(where_, what); }
+  bool fail(const std::string& what) { return fail_at(where_, what); }
+  bool fail_at(const ConfigPosition& at, const char* what) {
+    if (variable_at_ == nullptr) return report(at, what);
+    return report(*variable_at_,
+                  "in the environment variable '" + parser_.environment_.back() + "': " + what);
+  }
+  // A composed message may repeat the text, which in the environment may be a secret.
+  bool fail_at(const ConfigPosition& at, const std::string& what) {
+    if (variable_at_ == nullptr) return report(at, what);
+    return fail_at(
+        at,
+        "its value cannot be parsed; if it is text, put it in single quotes inside the variable");
+  }
   // Launchers look for "Parse error" in the output of nats-server.
-  bool fail_at(const ConfigPosition& at, std::string_view what) {
-    parser_.errors_.push_back(at.error("Parse error: " + std::string(what)));
+  bool report(const ConfigPosition& at, const std::string& what) {
+    parser_.errors_.push_back(at.error("Parse error: " + what));
     return false;
   }
   bool at_comment() const { return peek() == '#' || (peek() == '/' && peek(1) == '/'); }
@@ -237,7 +250,7 @@ class ConfigText {
       skip_blank_lines();
     if (at_end() || is_line_end(peek()) || peek() == '}') {
       const bool is_indented = is_line_end(peek()) && peek(1) == ' ';
-      return fail_at(at, "expected a value for key \"" + e.key + "\"" +
+      return fail_at(at, "expected a value for key \"" + net::shown_url(e.key) + "\"" +
                              (is_indented ? "; this is not YAML: a block needs { and }" : ""));
     }
     if (!value(e.value)) return false;
@@ -407,9 +420,10 @@ class ConfigText {
   bool unclosed(const ConfigValue& out) {
     std::string_view text = out.text;
     while (!text.empty() && !is_curly_quote(text)) text.remove_prefix(1);
-    const std::string curly(text.substr(0, text.empty() ? 0 : proto::utf8_sequence_size(text)));
-    return fail_at(out.at, "string without its closing quote" +
-                               (curly.empty() ? "" : "; " + curly + " does not end it"));
+    constexpr const char* kUnclosed = "string without its closing quote";
+    if (text.empty()) return fail_at(out.at, kUnclosed);
+    const std::string curly(text.substr(0, proto::utf8_sequence_size(text)));
+    return fail_at(out.at, kUnclosed + ("; " + curly) + " does not end it");
   }
 
   bool double_quoted(ConfigValue& out) {
@@ -478,7 +492,11 @@ class ConfigText {
     const std::optional<std::string> text = net::environment_variable(name);
     auto& resolving = parser_.environment_;
     if (std::find(resolving.begin(), resolving.end(), name) != resolving.end())
-      return fail_at(at, "variable reference cycle for '" + name + "'");
+      return report(at, "variable reference cycle for '" + name + "'");
+    if (!text && variable_at_ != nullptr)
+      return fail_at(at,
+                     "its value refers to a variable that is not set; put a text that begins with "
+                     "$ in single quotes inside the variable");
     if (!text)
       return fail_at(at, "variable reference for '" + name +
                              "' can not be found; set it in the environment, or put a text that "
@@ -486,8 +504,11 @@ class ConfigText {
     resolving.push_back(name);
     ConfigText inner(parser_, *text, *where_.file, folder_);
     inner.where_ = at;
+    inner.variable_at_ = variable_at_ == nullptr ? &at : variable_at_;
     inner.depth_ = depth_;
     const bool ok = inner.lone_value(out);
+    if (out.type == ConfigValue::Type::string && !out.text.empty())
+      parser_.environment_texts_[name] = out.text;
     resolving.pop_back();
     out.at = at;
     return ok;
@@ -501,6 +522,8 @@ class ConfigText {
   int top_depth_ = 0;               // of this text's own entries
   std::vector<ConfigValue> items_;  // of the arrays that are being read, the innermost last
   ConfigPosition where_;
+  const ConfigPosition* variable_at_ =
+      nullptr;  // where the file refers to this text; null: it is a file
 };
 
 bool ConfigParser::parse_text(std::string text, const std::string& name, const std::string& folder,

@@ -4,6 +4,7 @@
 // with size suffixes, strings, raw blocks in parentheses, includes, variables from enclosing maps
 // or the environment. What the tree means is config.cc's business.
 #pragma once
+#include <map>
 #include <string>
 #include <string_view>
 #include <vector>
@@ -29,6 +30,9 @@ class ConfigParser {
   bool parse_text(std::string text, const std::string& name, const std::string& folder,
                   ConfigValue& root);
 
+  // The strings that were read from the environment, by variable.
+  const std::map<std::string, std::string>& environment_texts() const { return environment_texts_; }
+
  private:
   friend class ConfigText;
   bool decode(std::string bytes, const std::string& name, std::string& text);
@@ -39,6 +43,7 @@ class ConfigParser {
   std::vector<ConfigValue*> scopes_;      // enclosing maps, outermost first
   std::vector<std::string> files_;        // being included
   std::vector<std::string> environment_;  // variables being resolved from it
+  std::map<std::string, std::string> environment_texts_;
 };
 
 }  // namespace pipit

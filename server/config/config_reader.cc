@@ -7,6 +7,7 @@
 #include "protocol/ascii.h"
 #include "server/config/repeated_keys.h"
 #include "server/https/host_port.h"
+#include "transport/shown_path.h"
 
 namespace pipit {
 namespace {
@@ -104,8 +105,8 @@ void ConfigReader::walk(const ConfigValue& map, const Table& table,
     } else if (!entry.used_as_variable) {
       std::vector<std::string_view> known;
       for (const auto& row : table) known.push_back(row.first);
-      error(entry.value.at,
-            "unknown field \"" + entry.key + "\"" + unknown_key_advice(entry.key, block, known));
+      error(entry.value.at, "unknown field \"" + net::shown_url(entry.key) + "\"" +
+                                unknown_key_advice(entry.key, block, known));
     }
   });
 }
@@ -119,7 +120,8 @@ void ConfigReader::endpoint(const ConfigValue& v, std::string& host, int& port) 
   if (!expect(v, Type::string)) return;
   const auto address = parse_host_port(v.text);
   if (!address || !address->port)
-    return error(v.at, "could not parse address \"" + v.text + "\": expected host:port");
+    return error(v.at,
+                 "could not parse address \"" + net::shown_url(v.text) + "\": expected host:port");
   set(host, address->host, v.at);
   set(port, *address->port, v.at);
 }

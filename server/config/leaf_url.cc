@@ -49,6 +49,8 @@ std::optional<LeafUrl> parse_proxy_url(std::string_view text) {
   constexpr std::string_view kScheme = "http://";
   if (!proto::lowered(text.substr(0, kScheme.size())).starts_with(kScheme)) return std::nullopt;
   text.remove_prefix(kScheme.size());
+  // Credentials would be read as part of the host, which errors show.
+  if (text.find('@') != text.npos) return std::nullopt;
   const auto address = parse_host_port(text.substr(0, text.find_first_of("/?#")));
   if (!address || address->host.empty()) return std::nullopt;
   LeafUrl url;
@@ -80,6 +82,8 @@ std::optional<LeafUrl> parse_leaf_url(std::string_view text, int port) {
       return std::nullopt;
     if (url.websocket) url.port = url.secure ? 443 : 80;
   }
+  // Part of an unescaped secret would be read as the host, which is looked up and shown in errors.
+  if (!url.websocket && text.find('@', text.find_first_of("/?#")) != text.npos) return std::nullopt;
   text = text.substr(0, text.find('#'));
   if (const size_t mark = text.find('?'); mark != text.npos) {
     url.query = text.substr(mark);

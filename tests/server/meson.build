@@ -129,13 +129,14 @@ foreach name, kind : {
     'advisories': ['advisories_test.py', 'genuine'],
     'limits for a public page': ['web_guard_test.py', 'genuine'],
     'config keys': ['config_keys_test.py', 'process'],
+    'config secrets': ['config_secrets_test.py', 'process'],
     'refusal advice': ['refusal_advice_test.py', 'process'],
     'large values': ['large_values_test.py', 'process'],
     'slow consumers': ['slow_consumer_test.py', 'process'],
     'config samples': ['config_samples_test.py', 'genuine'],
     'monitoring': ['monitor_genuine_test.py', 'genuine'],
   }
-  if (name not in ['large values', 'openid', 'password hashes', 'tls'] or tls_found) and (name not in ['advisories', 'callout', 'jwt_push', 'jwt_trust', 'keys', 'openid', 'proxies', 'unchecked fields'] or sodium.found())
+  if (name not in ['large values', 'openid', 'password hashes', 'tls'] or tls_found) and (name not in ['advisories', 'callout', 'config secrets', 'jwt_push', 'jwt_trust', 'keys', 'openid', 'proxies', 'unchecked fields'] or sodium.found())
     test(name, python, args: [files(kind[0]), pipit], env: python_env, suite: kind[1],
       protocol: 'tap', timeout: 120)
   endif

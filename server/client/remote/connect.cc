@@ -35,12 +35,6 @@ Error left_out_part(const char* part) {
   return {Errc::not_built, 0, kConnectCall, std::string("this pipit is built without ") + part};
 }
 
-// Such a URL would be read with a part of the secret as its host, which is looked up and shown in errors.
-bool has_unescaped_secret(std::string_view text, const LeafUrl& url) {
-  if (const size_t end = text.find("://"); end != text.npos) text.remove_prefix(end + 3);
-  return !url.websocket && text.find('@', text.find_first_of("/?#")) != text.npos;
-}
-
 Result<std::vector<LeafUrl>> parse_urls(std::string_view list, bool with_tls) {
   std::vector<LeafUrl> urls;
   const char* const hint = list.find('@') == list.npos
@@ -53,7 +47,7 @@ Result<std::vector<LeafUrl>> parse_urls(std::string_view list, bool with_tls) {
     if (text.empty()) continue;
     std::optional<LeafUrl> url = parse_leaf_url(text, kClientPort);
     // The text may hold a password, so the error does not repeat it.
-    if (!url || has_unescaped_secret(text, *url) ||
+    if (!url ||
         std::ranges::any_of(url->path + url->query, [](unsigned char c) { return c <= ' '; }))
       return bad_option("URL number " + std::to_string(urls.size() + 1) + " is not valid" + hint);
     with_tls = with_tls || url->secure;

@@ -7,6 +7,7 @@
 #include "protocol/quote.h"
 #include "server/https/host_port.h"
 #include "transport/http/head.h"
+#include "transport/shown_path.h"
 
 namespace pipit::web {
 namespace {
@@ -26,7 +27,7 @@ std::string WebAddress::shown() const { return origin() + path.substr(0, path.fi
 Result<WebAddress> parse_web_address(std::string_view text) {
   const auto refused = [text](std::string_view why) {
     return Error{Errc::invalid_argument, 0, "parse_web_address",
-                 proto::quoted(text) + " " + std::string(why)};
+                 proto::quoted(net::shown_url(text)) + " " + std::string(why)};
   };
   const size_t scheme = text.find("://");
   const std::string name = net::lowered(text.substr(0, std::min(scheme, text.size())));
