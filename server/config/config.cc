@@ -408,7 +408,9 @@ Result<void> ConfigFaults::result(const char* where) const {
 void ConfigFaults::hide_environment(const Options& options) {
   if (options.origins == nullptr) return;
   for (const auto& [name, value] : options.origins->environment)
-    for (const std::string& shown : {proto::quoted(value), '"' + value + '"'})
+    for (const std::string& shown :
+         {proto::quoted(value), '"' + value + '"', proto::quoted(net::shown_url(value)),
+          '"' + net::shown_url(value) + '"'})
       for (std::vector<std::string>* const list : {&errors, &warnings, &notices})
         for (std::string& text : *list)
           for (size_t at = 0; (at = text.find(shown, at)) != std::string::npos; at += name.size())

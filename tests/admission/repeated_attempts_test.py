@@ -32,6 +32,10 @@ CALLOUT = HASHED.replace(
     "users:",
     "auth_callout { issuer: ABJHLOVMPA4CI6R5KLNGOB4GSLNIY7IOUPAJC4YFNDLQVIOBYQGUWVLA, auth_users: [ann] }, users:",
 )
+# The callout does not decide about the account of "ann".
+BESIDE_CALLOUT = TWO_GUESSES + f"""accounts {{ AUTH {{ users: [ {{ user: auth, password: x }} ] }}, APP {{ users: [ {USERS} ] }} }}
+authorization {{ auth_callout {{ issuer: ABJHLOVMPA4CI6R5KLNGOB4GSLNIY7IOUPAJC4YFNDLQVIOBYQGUWVLA, account: AUTH,
+                                auth_users: [auth], allowed_accounts: [AUTH] }} }}"""
 PAGES = "authorization { users: [ { user: page }, { user: ann, password: x } ] }, no_auth_user: page"
 
 
@@ -89,7 +93,7 @@ def test_parallel_guesses_stop_at_the_limit() -> None:
 
 
 def test_a_remembered_password_gives_no_free_guesses() -> None:
-    for config in (HASHED, CALLOUT):
+    for config in (HASHED, CALLOUT, BESIDE_CALLOUT):
         with started(config) as server:
             equal(outcomes(server, [login("ann", RIGHT)]), ["PONG"])
             equal(outcomes(server, [*guesses(20), login("ann", RIGHT)], hanging_up=20), [BLOCKED])

@@ -8,8 +8,8 @@
 
 enum { kWaitMs = 60000 };
 
-static void on_message(natsConnection* connection, natsSubscription* subscription,
-                       natsMsg* message, void* subject) {
+static void on_message(natsConnection* connection, natsSubscription* subscription, natsMsg* message,
+                       void* subject) {
   (void)subscription;
   const char** names = NULL;
   int count = 0;

@@ -41,7 +41,9 @@ def test_a_value_for_the_wrong_key() -> None:
         "trusted_keys: $OUTER",
     ):
         check_error(config, "$OUTER" if "OUTER" in config else "$VALUE", SECRET)
-    check_error(OPENID.format("keys_url: $VALUE"), "keys_url: $VALUE is not a URL", SECRET)
+    for value in SECRET, f"P@{SECRET}", f"{SECRET}?1":
+        check_error("listen: $VALUE", "$VALUE", value)
+        check_error(OPENID.format("keys_url: $VALUE"), "keys_url: $VALUE is not a URL", value)
 
 
 def test_credentials_in_a_url() -> None:

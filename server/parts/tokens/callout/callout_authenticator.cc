@@ -22,6 +22,20 @@ bool has(const std::vector<std::string>& list, const std::string& text) {
   return std::ranges::find(list, text) != list.end();
 }
 
+// True if the service does not decide about the users of `account`.
+bool is_left_alone(const AuthCalloutOptions& rules, const std::string& account) {
+  return !account.empty() && account != Accounts::kGlobal && !rules.allowed_accounts.empty() &&
+         !has(rules.allowed_accounts, account);
+}
+
+// True if its configured password alone admits the user. Then a wrong one has to count without waiting for the service.
+bool is_admitted_by_password(const Settings& now, const LoginRequest& request) {
+  const AuthCalloutOptions& rules = now.options.auth_callout;
+  return has(rules.auth_users, request.connect.user) ||
+         is_left_alone(rules,
+                       now.login(request.way, request.credentials(), request.certificate).account);
+}
+
 Error refusal(std::string text) {
   return {Errc::denied, 0, "auth_callout", "auth callout: " + std::move(text)};
 }
@@ -78,11 +92,9 @@ bool CalloutAuthenticator::authenticate(const Settings& now,
   if (!now.options.auth_callout.enabled()) return false;
   const auto waiting = std::make_shared<const Case>(Case{request, decision, broker_.settings()});
   decision.keep_time();  // the other authenticators and the callout have their own timeouts
-  // A wrong password is a failure only for the service's own users. The service may accept the others.
-  const bool is_own = has(now.options.auth_callout.auth_users, request->connect.user);
   const LoginDecision first(
       [this, waiting](const AuthResult& verdict) { consider(waiting, verdict); },
-      is_own ? decision.failed_logins() : FailedLogins());
+      is_admitted_by_password(now, *request) ? decision.failed_logins() : FailedLogins());
   Logins::of(broker_).authenticate(now, request, first, AuthMethod::jwt);
   AuthResult verdict;
   if (first.settle(verdict)) consider(waiting, verdict);
@@ -97,11 +109,9 @@ void CalloutAuthenticator::consider(std::shared_ptr<const Case> waiting,
   // With a token, or where no login is configured, the name of the user is whatever the client has sent.
   const bool is_configured_user =
       grant.by_settings && !grant.identity.empty() && grant.identity == identity_of({}, grant.user);
-  const bool elsewhere = verdict.kind == AuthResult::Kind::accepted && !grant.account.empty() &&
-                         grant.account != Accounts::kGlobal &&
-                         (is_configured_user || !grant.by_settings);
-  const bool left_alone =
-      elsewhere && !rules.allowed_accounts.empty() && !has(rules.allowed_accounts, grant.account);
+  const bool left_alone = verdict.kind == AuthResult::Kind::accepted &&
+                          (is_configured_user || !grant.by_settings) &&
+                          is_left_alone(rules, grant.account);
   // Also with a wrong password or signature: the service does not decide about its own users.
   const bool own = is_configured_user && has(rules.auth_users, grant.user);
   if (left_alone || own || verdict.kind == AuthResult::Kind::undecided) {
@@ -118,8 +128,11 @@ void CalloutAuthenticator::consider(std::shared_ptr<const Case> waiting,
   callout_.ask({waiting->request, waiting->settings, rules.account, rules.issuer, rules.xkey},
                waiting->decision, [this, waiting, verdict](const Callout::Answer& answer) {
                  Result<LoginGrant> let_in = weigh(*waiting, verdict, answer);
-                 if (!let_in) return waiting->decision.deny(let_in.error().text);
-                 waiting->decision.accept(std::move(let_in).value());
+                 if (let_in) return waiting->decision.accept(std::move(let_in).value());
+                 AuthResult denial{AuthResult::Kind::denied, {}, let_in.error().text};
+                 denial.is_counted = verdict.is_counted &&
+                                     is_admitted_by_password(*waiting->settings, *waiting->request);
+                 waiting->decision.answer(std::move(denial));
                });
 }
 
