@@ -6,6 +6,7 @@ subdir('store')
 subdir('api')
 store_sim = executable('store_sim', meson.project_source_root() / 'tests/sim/store_sim.cc',
   meson.project_source_root() / 'tests/sim/recovery_check.cc',
+  meson.project_source_root() / 'tests/sim/prefix_check.cc',
   include_directories: build_root, dependencies: [store, sim_disk], override_options: brisk)
 test('store_sim', store_sim, args: ['1', sanitized ? '1000' : '3000'], suite: ['fast', 'sim'], timeout: 300)
 # Recovery applies max_bytes while a damaged block still counts.

@@ -2,6 +2,8 @@
 
 #include <algorithm>
 
+#include "tests/sim/prefix_check.h"
+
 namespace pipit::sim {
 namespace {
 
@@ -106,7 +108,18 @@ std::string RecoveryCheck::run() {
         !recovered.streams.contains(id) && !ending_.flipped)
       fail("an acknowledged stream is gone");
   if (lost_to_the_flip_ > ending_.flip_cost) fail("a flipped bit cost more than a record");
+  if (fault_.empty() && ending_.is_power_cut_alone()) check_power_cut();
   return fault_;
+}
+
+void RecoveryCheck::check_power_cut() {
+  if (!ending_.has_failed) fail(check_prefix(known_, recovered, sure_, ending_.sync_always));
+  const js::store::RecoveryReport& report = store_.recovery();
+  if (report.damaged_tail || report.damaged_places + report.damaged_bodies + damaged_ > 0)
+    fail("a power cut is taken for damage");
+  for (const auto& [id, stream] : recovered.streams)
+    if (stream.has_lost && !(known_.streams.contains(id) && known_.streams.at(id).has_lost))
+      fail("a power cut has caused a report of lost messages");
 }
 
 void RecoveryCheck::check_stream(StreamId id, const ModelStream& known) {

@@ -2,7 +2,8 @@
 // its last life ended, however that ended: what was acknowledged is there with its bytes, unless
 // somebody deleted it; what is there was sent; what was deleted durably stays deleted; no sequence
 // comes twice. After a mere kill, also one in the middle of a write, nothing is lost and the next
-// sequence is the next. A flipped bit costs one message at most, which is told.
+// sequence is the next. A flipped bit costs one message at most, which is told. A power cut
+// alone is never taken for damage, and leaves a prefix of the records (prefix_check.h).
 #pragma once
 #include <string>
 
@@ -21,7 +22,13 @@ struct Ending {
   bool has_unreported_sync = false;  // the mark on the disk is newer than the report of `written`
   // Nothing stands behind what was written but zeros, so what a kill cuts is always known.
   bool fresh_files = false;
-  bool keeps_ids = true;  // of what was deleted
+  bool keeps_ids = true;     // of what was deleted
+  bool lost_power = false;   // How::cut also stands for a kill after a fault
+  bool lost_a_sync = false;  // in any life
+  bool has_failed = false;   // a write of the life that ended
+  bool sync_always = true;
+
+  bool is_power_cut_alone() const { return lost_power && !flipped && !lost_a_sync; }
 };
 
 class RecoveryCheck {
@@ -35,6 +42,7 @@ class RecoveryCheck {
 
  private:
   void fail(std::string what);
+  void check_power_cut();
   void check_stream(StreamId id, const ModelStream& known);
   void read_messages(StreamId id, const ModelStream& known, ModelStream& stream);
   void check_message(const ModelStream& known, ModelStream& stream,

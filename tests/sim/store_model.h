@@ -29,6 +29,7 @@ struct ModelMessage {
   int64_t ts_ns = 0, expires_ns = 0;
   uint64_t group_first = 0, group_last = 0;  // of what it came with; 0: alone
   uint64_t rolled_up_by = 0;                 // the message in whose favour it was removed
+  Ticket trimmed_for = 0;                    // the message or update for which a limit removed it
   bool removed_again = false;                // a later deletion covers its sequence as well
 
   // When it is due(); kNeverExpires: never.
@@ -62,7 +63,8 @@ struct ModelStream {
 class StoreModel {
  public:
   std::map<StreamId, ModelStream> streams;
-  std::map<StreamId, ModelStream> failed;  // streams that may be found after a crash
+  std::map<StreamId, ModelStream> failed;         // streams that may be found after a crash
+  std::vector<std::pair<Ticket, Ticket>> groups;  // the first and last ticket of each
 
   ModelMessage& append(StreamId id, uint64_t seq, std::string subject, std::string payload,
                        Ticket ticket);
@@ -71,7 +73,7 @@ class StoreModel {
   // refuse what is new, nothing goes.
   void trim(StreamId id, Ticket ticket, Ticket through, bool bytes = true);
   // ... after an update: also what subjects have too much of where limits refuse what is new.
-  void enforce(StreamId id, Ticket through);
+  void enforce(StreamId id, Ticket ticket, Ticket through);
   // None of these took effect.
   void take_back(Ticket from);
   // These did, and may be lost.
@@ -122,10 +124,15 @@ inline uint64_t StoreModel::remove(StreamId id, uint64_t first, uint64_t last, T
   return removed;
 }
 
-inline void StoreModel::enforce(StreamId id, Ticket through) {
+inline void StoreModel::enforce(StreamId id, Ticket ticket, Ticket through) {
   bool& keeps_subjects = streams.at(id).settings.discard_new_per_subject;
   const bool kept = std::exchange(keeps_subjects, false);
+  std::vector<ModelMessage*> live;
+  for (auto& [seq, message] : streams.at(id).messages)
+    if (message.removed == 0) live.push_back(&message);
   trim(id, through, through);
+  for (ModelMessage* const message : live)
+    if (message->removed != 0) message->trimmed_for = ticket;
   keeps_subjects = kept;
 }
 
@@ -140,6 +147,7 @@ inline void StoreModel::trim(StreamId id, Ticket ticket, Ticket through, bool by
       if (at->second.removed != 0 || ++counts[at->second.subject] <= most) continue;
       // More than one only where an earlier deletion has failed.
       at->second.removed = counts[at->second.subject] == most + 1 ? ticket : through;
+      at->second.trimmed_for = ticket;
       evicted = true;
     }
   }
@@ -156,6 +164,7 @@ inline void StoreModel::trim(StreamId id, Ticket ticket, Ticket through, bool by
     const bool by_count = stream.settings.max_msgs > 0 &&
                           stream.live() == static_cast<uint64_t>(stream.settings.max_msgs) + 1;
     message.removed = !evicted && by_count ? ticket : through;
+    message.trimmed_for = ticket;
     evicted = true;
   }
 }

@@ -72,7 +72,7 @@ class Simulation final : public StoreListener {
   }
   void failed(Ticket from, Ticket, const Error& error) override {
     if (killed_inside()) return;  // nobody is there to be told
-    has_failed_ = true;
+    has_failed_ = has_life_failed_ = true;
     model_.take_back(std::max(from, written_ + 1));
     model_.doubt(from);
     if (faults_ == 0 && vfs_.capacity == ~uint64_t{0})
@@ -90,6 +90,7 @@ class Simulation final : public StoreListener {
     vfs_.before_change = {};
     // Tickets begin anew with each life.
     written_ = durable_ = last_ticket_ = 0;
+    has_life_failed_ = false;
     if (is_mixed_ && !convert_to_format1(vfs_, [this] { return below(4) != 0; }))
       return fail("no conversion to format 1");
     was_set_ |= has_steps_ && steps_.maybe(12);
@@ -126,6 +127,7 @@ class Simulation final : public StoreListener {
         vfs_.strike(vfs_.calls() + 1 + below(10), fault);
         if (fault != SimVfs::Fault::short_write) ++faults_;
         halves_writes_ = halves_writes_ || fault == SimVfs::Fault::short_write;
+        lost_a_sync_ = lost_a_sync_ || fault == SimVfs::Fault::lost_sync;
         if (fault == SimVfs::Fault::lost_sync || fault == SimVfs::Fault::full) ids_may_go_ = true;
       }
       clock_.monotonic += 10'000'000;
@@ -149,6 +151,7 @@ class Simulation final : public StoreListener {
     if (end == 0) {
       destroy_store();
       ended_ = ending(Ending::How::cut);
+      ended_.lost_power = true;
       vfs_.power_cut();
       ++power_cuts_;
     } else if (end == 1 || !close()) {
@@ -311,7 +314,7 @@ class Simulation final : public StoreListener {
       if (!receipt) return (void)refused(receipt.error());
       stream.settings_before.emplace_back(receipt.value().ticket, stream.settings);
       stream.settings = settings;
-      model_.enforce(id, receipt.value().through);
+      model_.enforce(id, receipt.value().ticket, receipt.value().through);
     } else if (what < 98) {
       auto receipt = store_->delete_stream(id);
       if (!receipt) return (void)refused(receipt.error());
@@ -378,6 +381,7 @@ class Simulation final : public StoreListener {
     const uint64_t first = stream.last_seq + 1, last = stream.last_seq + size;
     last_ticket_ = receipt.value().through;
     if (receipt.value().seq != last) fail("a group ended at another sequence");
+    model_.groups.emplace_back(receipt.value().ticket - (size - 1), receipt.value().ticket);
     // One ticket a message; what is over the bytes goes when all are there.
     for (uint64_t i = 0; i < size; ++i) {
       const Ticket ticket = receipt.value().ticket - (size - 1 - i);
@@ -548,6 +552,9 @@ class Simulation final : public StoreListener {
     // A kernel stops between two pages; the fault does not.
     ending.fresh_files = !vfs_.spares && vfs_.capacity == ~uint64_t{0} && !halves_writes_;
     ending.keeps_ids = keeps_ids();
+    ending.lost_a_sync = lost_a_sync_;
+    ending.has_failed = has_life_failed_;
+    ending.sync_always = options_.sync_always;
     return ending;
   }
 
@@ -564,6 +571,7 @@ class Simulation final : public StoreListener {
       Ending end = ending(faults_ == 0 && below(4) == 0 ? Ending::How::killed : Ending::How::cut);
       if (end.how == Ending::How::cut) {
         disk.power_cut();
+        end.lost_power = true;
         ++power_cuts_;
       } else {
         disk.kill();
@@ -629,6 +637,7 @@ class Simulation final : public StoreListener {
   bool dies_inside_ = false;  // a kill in the middle of a write
   bool halves_writes_ = false, is_mixed_ = false;
   bool power_will_go_ = false, ids_may_go_ = false, has_failed_ = false;
+  bool has_life_failed_ = false, lost_a_sync_ = false;
   uint64_t faults_ = 0, names_ = 0, ids_ = 0, power_cuts_ = 0;
 };
 
