@@ -262,7 +262,10 @@ StoredRow stored_row(const IndexPart& part, SubjectRow row, uint32_t before,
 
 Result<void> write_index_file(File& file, uint64_t key, uint64_t data_end,
                               std::vector<IndexPart> parts, const IndexTables& tables) {
+  // A power cut must not leave a mix of two indexes, which `pipit check` could not tell from corruption.
+  const bool has_earlier_index = file.size().value_or(0) > 0;
   PIPIT_TRY(file.truncate(0));
+  if (has_earlier_index) PIPIT_TRY(file.sync());
   Result<void> written;
   uint64_t offset = 0;
   PIPIT_TRY(
