@@ -106,6 +106,21 @@ void Storage::tell_recovery() const {
         Settings::Say::warning,
         "JetStream store: the previous run ended during a write; discarded the unacknowledged "
         "part of its last batch");
+  if (report.torn_write) {
+    // The configuration of a client's stream is a JSON object; internal streams have other text.
+    const bool may_have_lost = std::ranges::any_of(report.unsynced_streams, [this](auto id) {
+      const auto settings = file_->settings(id);
+      return settings && settings.value().config.starts_with('{');
+    });
+    settings_.log(
+        may_have_lost ? Settings::Say::warning : Settings::Say::info,
+        std::string(
+            "JetStream store: discarded an incomplete write at the end of the log, which is "
+            "normal after a power failure") +
+            (may_have_lost ? "; acknowledged messages may be lost if the previous run used "
+                             "persist_mode async or a timed sync_interval"
+                           : ""));
+  }
   if (report.repaired_definitions > 0)
     settings_.log(Settings::Say::warning,
                   "JetStream store: " + std::to_string(report.repaired_definitions) +
@@ -219,6 +234,7 @@ void Storage::failed(store::Ticket from, store::Ticket through, const Error& err
 }
 
 void Storage::lost(store::StreamId id, store::SequenceRange range) {
+  lost_since_start_ += range.last - range.first + 1;
   const auto [owner, kind] = stores_->file_internal.owner_of(id);
   std::string stored;
   for (const auto& [stream, name] : file_->streams())

@@ -5,6 +5,7 @@
 // Call open() first, then add() for each user, and end_thread() before destroying a user that is
 // still registered. Each function states its thread.
 #pragma once
+#include <atomic>
 #include <cstdint>
 #include <deque>
 #include <map>
@@ -99,7 +100,10 @@ class Storage final : public store::StoreListener {
   // [any thread that may block] Names the files that a start has set aside for a repair; empty if there are none.
   std::string files_set_aside() const;
   std::string repair_command() const;
-  uint64_t lost_messages() const;  // lost to corruption, in all existing streams
+  // Lost to corruption in all existing streams, without the losses that an operator has accepted.
+  uint64_t lost_messages() const;
+  // [any thread] The losses that this process has found, including those of its recovery.
+  uint64_t lost_since_start() const { return lost_since_start_; }
 
   // StoreListener
   void written(store::Ticket through) override;
@@ -127,6 +131,7 @@ class Storage final : public store::StoreListener {
   store::SystemClock system_clock_;
   JsClock clock_{system_clock_};
   ServerBatches batches_;
+  std::atomic<uint64_t> lost_since_start_{0};
   std::mutex rooms_mutex_;
   std::map<std::string, Rooms> rooms_;  // outlive the stores
   std::mutex users_mutex_;              // guards the members below

@@ -206,7 +206,7 @@ void ConsumerLog::end_summary(uint64_t first, uint64_t states) {
 }
 
 void ConsumerLog::mark_cleaned() {
-  store::NewMessage message{.needs_earlier = true, .beyond_limits = true};
+  store::NewMessage message{.beyond_limits = true};
   message.subject = kCleanedSubject;
   message.payload = std::string_view(&kCleaned, 1);
   (void)store_.append(id_, message);

@@ -81,7 +81,7 @@ void SourceNotes::write(std::string_view key, const Note& note) const {
                            std::to_string(note.start.unix_ns) + ' ' + note.identity + ' ' +
                            std::to_string(note.last_read.message_ns) + ' ' +
                            std::to_string(note.last_read.consumer_ns);
-  store::NewMessage message{.needs_earlier = true};  // the copies that it covers
+  store::NewMessage message;
   message.subject = subject;
   message.payload = text;
   (void)stream_.store->append(notes, message);  // without it more has to be looked at

@@ -93,8 +93,7 @@ Result<store::Ticket> Schedules::append_entry(const StreamSetup& setup, std::str
                                               uint64_t seq, int64_t at_ns) {
   const store::Timer entry = timer(setup, at_ns);
   const std::string text = Entry::text(seq, at_ns);
-  // The entry for the next run must not outlive the message of this one.
-  store::NewMessage message{.needs_earlier = true, .beyond_limits = true};
+  store::NewMessage message{.beyond_limits = true};
   message.subject = subject;
   message.payload = text;
   message.expires_ns = entry.expires_ns;

@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <set>
 
+#include "jetstream/store/accepted_losses.h"
 #include "jetstream/store/bad_blocks.h"
 #include "jetstream/store/checkpoint.h"
 #include "jetstream/store/definition_copies.h"
@@ -11,6 +12,7 @@
 #include "jetstream/store/index_format.h"
 #include "jetstream/store/index_writer.h"
 #include "jetstream/store/lineage.h"
+#include "jetstream/store/log_end.h"
 #include "jetstream/store/mark.h"
 #include "jetstream/store/restored_ranges.h"
 #include "jetstream/store/salvage.h"
@@ -71,6 +73,10 @@ class Checker {
     report_.streams = configs_.size();
     for (auto& [id, config] : configs_) report_.configs.push_back(std::move(config));
     note_other_files();
+    load_accepted_losses(vfs_, state_);
+    for (const auto& [id, stream] : state_.streams)
+      for (const SequenceRange range : ranges_without(stream->lost, stream->accepted))
+        report_.reported_losses += range.last - range.first + 1;
     if (repair_ && changed_) PIPIT_TRY(save());
     return std::move(report_);
   }
@@ -123,14 +129,11 @@ class Checker {
     SegmentHeader header;
     const bool has_header =
         read_segment_header(view.at(0, kSegmentHeader), header) == SegmentVerdict::good;
-    std::optional<CutBatch> cut;
-    if (has_header && header.format.key == segment.format.key && header.boot != 0 &&
-        header.boot == vfs_.boot())
-      cut = cut_batch(view, header);
-    if (cut && mark && mark->number >= cut->number) cut.reset();
+    const bool is_truncated = view.size() < segment.capacity;
+    const LogEnd end = find_log_end(view, segment, mark, vfs_.boot());
     SegmentScan scan(view, segment.format);
     for (SegmentScan::Found found; (found = scan.next()) != SegmentScan::Found::end;) {
-      if (cut && scan.offset() >= cut->end) break;
+      if (end.cut && scan.offset() >= end.cut->end) break;
       places += found == SegmentScan::Found::damage;
       if (found != SegmentScan::Found::record) continue;
       const Record& record = scan.parsed().record;
@@ -159,14 +162,18 @@ class Checker {
       tell(Finding::Kind::loss, name,
            std::to_string(places) + " damaged places and " + std::to_string(bodies) +
                " damaged records after the checkpoint; the next start reports them as lost");
-    else if (mark && (mark->number > scan.batch().number ||
-                      (mark->number == scan.batch().number && !scan.whole_tail())))
+    else if (end.seen.synced > scan.batch().number ||
+             (end.seen.synced == scan.batch().number && end.seen.synced > 0 && !scan.whole_tail()))
       tell(Finding::Kind::loss, name,
            "the last batch was acknowledged but is incomplete; the next start reports the loss");
-    else if (view.size() < segment.capacity || !has_header)
+    else if (is_truncated || !has_header)
       tell(Finding::Kind::loss, name,
            has_header ? "the file is truncated: messages may be lost"
                       : "its header is damaged: messages may be lost");
+    else if (end.is_torn)
+      tell(Finding::Kind::note, name,
+           "the log ends with an incomplete write, which is normal after a power failure; the next "
+           "start discards it");
     else if (!scan.whole_tail())
       tell(Finding::Kind::note, name,
            "the last batch is incomplete, which is normal after a kill or a power failure");
@@ -344,7 +351,8 @@ class Checker {
         "checkpoint.a",    "checkpoint.b",  "checkpoint.new", "spare",
         "reserve",         SyncMark::kName, "scrub",          "room",
         "probe",           "imported",      "outbox-stamp",   DefinitionCopies::kName,
-        Compaction::kName, Lineage::kName,  kErasuresName,    RestoredRanges::kName};
+        Compaction::kName, Lineage::kName,  kErasuresName,    RestoredRanges::kName,
+        kAcceptedName};
     for (const auto& segment : state_.segments) {
       known.insert(SegmentFiles::data_name(segment->id));
       known.insert(SegmentFiles::index_name(segment->id));
@@ -531,6 +539,24 @@ Result<CheckReport> give_up_and_repair(Vfs& vfs, const std::function<void()>& pa
     report.value().findings.insert(report.value().findings.begin(), findings.begin(),
                                    findings.end());
   return report;
+}
+
+Result<void> accept_losses(Vfs& vfs, CheckReport& report) {
+  PIPIT_TRY(recover_once(vfs, report.findings));  // puts all losses into the checkpoint
+  State state(nullptr);
+  PIPIT_TRY(load_state(vfs, state));
+  load_accepted_losses(vfs, state);
+  std::vector<Finding> findings;
+  for (const auto& [id, stream] : state.streams) {
+    for (const SequenceRange range : ranges_without(stream->lost, stream->accepted))
+      findings.push_back({Finding::Kind::note, "stream " + stream->name,
+                          "accepted the loss of message " + span_of(range), false});
+    stream->accepted = stream->lost;
+  }
+  if (!findings.empty()) PIPIT_TRY(save_accepted_losses(vfs, state));
+  report.findings.insert(report.findings.end(), findings.begin(), findings.end());
+  report.reported_losses = 0;
+  return {};
 }
 
 Result<void> compact(Vfs& vfs) {

@@ -28,6 +28,8 @@ struct CheckReport {
   uint64_t streams = 0, segments = 0, messages = 0, bytes = 0;  // read and found good
   std::vector<std::string> configs;  // StreamSettings::config of each stream
   std::vector<Finding> findings;
+  uint64_t reported_losses =
+      0;  // sequences that the checkpoint lists as lost, and nobody has accepted
 
   bool sound() const;  // nothing is wrong (any more)
 };
@@ -48,6 +50,9 @@ Result<CheckReport> check(Vfs& vfs, bool repair, const MakeDefinition& make = {}
 Result<CheckReport> give_up_and_repair(Vfs& vfs, const std::function<void()>& pause,
                                        const MakeDefinition& make = {},
                                        Ambiguous ambiguous = Ambiguous::report);
+
+// Ends the report of the losses that the store knows (accepted_losses.h), and adds them to the `report` of a repair.
+Result<void> accept_losses(Vfs& vfs, CheckReport& report);
 
 // Removes all deleted payloads from the files, except from those that were set aside. It may be killed at any point.
 Result<void> compact(Vfs& vfs);

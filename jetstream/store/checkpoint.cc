@@ -97,6 +97,8 @@ std::vector<std::shared_ptr<Segment>> read_segments(Reader& reader) {
       segment->format.slots_at = static_cast<uint32_t>(segment->end);
     }
     segment->was_examined = (flags & 32) != 0;
+    segment->syncs_always = (flags & 64) != 0;
+    segment->has_torn_end = (flags & 128) != 0;
     segments.push_back(std::move(segment));
   }
   return segments;
@@ -104,11 +106,8 @@ std::vector<std::shared_ptr<Segment>> read_segments(Reader& reader) {
 
 // Releases that cannot read blocks must refuse a store only while it has any.
 uint16_t version_of_state(std::string_view body) {
-  Reader reader(body);
-  reader.number<uint64_t>();
-  reader.number<StreamId>();
   uint16_t version = kFormatVersion;
-  for (const auto& segment : read_segments(reader))
+  for (const auto& segment : listed_segments(body))
     version = std::max(version, segment->format.version);
   return version;
 }
@@ -125,6 +124,13 @@ std::string header_with_version(const Checkpoint& checkpoint, uint32_t version) 
 }
 
 }  // namespace
+
+std::vector<std::shared_ptr<Segment>> listed_segments(std::string_view body) {
+  Reader reader(body);
+  reader.number<uint64_t>();
+  reader.number<StreamId>();
+  return read_segments(reader);
+}
 
 std::string encode_settings(const StreamSettings& settings) {
   Writer writer;
@@ -174,7 +180,8 @@ std::string State::encode(int64_t now_ns) const {
                    static_cast<uint8_t>(segment->sorted | segment->poisoned << 1 |
                                         segment->damaged << 2 | is_format_2 << 3 |
                                         (segment->format.version == kBlockFormatVersion) << 4 |
-                                        segment->was_examined << 5));
+                                        segment->was_examined << 5 | segment->syncs_always << 6 |
+                                        segment->has_torn_end << 7));
     if (is_format_2) writer.numbers(segment->format.base_ns);
   }
   writer.numbers(static_cast<uint32_t>(streams.size()));

@@ -3,19 +3,25 @@
 // safe. A damaged copy is a reason to read the other; two damaged ones are a reason to stop, never
 // to guess.
 #pragma once
+#include <memory>
 #include <optional>
 #include <string>
+#include <vector>
 
 #include "jetstream/store/vfs.h"
 
 namespace pipit::js::store {
 
 class State;
+struct Segment;
 
 struct Checkpoint {
   uint64_t generation = 0;
   std::string body;
 };
+
+// Decodes only the segments of a body. The last one is the active segment.
+std::vector<std::shared_ptr<Segment>> listed_segments(std::string_view body);
 
 // In the file, the body follows it.
 std::string encode_checkpoint_header(const Checkpoint& checkpoint);

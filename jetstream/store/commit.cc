@@ -38,6 +38,16 @@ std::vector<std::shared_ptr<Segment>> take_unpinned(
   return unpinned;
 }
 
+// For assertions: true if the checkpoint ends with `active`, and lists none of `given_up`.
+[[maybe_unused]] bool fits_checkpoint(std::string_view body, const Segment& active,
+                                      const std::vector<std::shared_ptr<Segment>>& given_up) {
+  const auto listed = listed_segments(body);
+  for (const auto& each : listed)
+    for (const auto& gone : given_up)
+      if (each->id == gone->id) return false;
+  return !listed.empty() && listed.back()->format.key == active.format.key;
+}
+
 }  // namespace
 
 void FileStore::tell(Batch& batch) {
@@ -93,6 +103,7 @@ void FileStore::plan_segment(Batch& batch, size_t size) {
   auto segment = std::make_shared<Segment>();
   segment->id = state_.next_segment;
   segment->format = {Lineage::next_key(state_, vfs_), clock_.wall_ns()};
+  segment->syncs_always = options_.sync_always;
   // Doubling after each full segment keeps checkpoints rare also where messages are deleted as fast as they come.
   batch.grows = grow_segments(must_roll_ ? 0 : 2 * state_.active().capacity, size);
   segment->capacity = aligned(std::max(capacity_for(size), next_capacity()));
@@ -250,6 +261,7 @@ bool FileStore::take_turn() {
   if (!done.definitions.empty()) definitions_.add(done.definitions);
   if (!log_.has_unsynced()) definitions_.release();
   if (was_read_only) listener_->writable_again();
+  PIPIT_ASSERT(done.first_ticket == 0 || done.first_ticket > written_);  // I1
   if (done.last_ticket > 0) written_ = done.last_ticket;
   commits_.advance(AckWhen::written, written_);
   listener_->written(written_);
@@ -274,6 +286,10 @@ void FileStore::keep_bytes(Batch& batch) {
 }
 
 std::optional<WriteFailure> FileStore::write_batch(Batch& batch) {
+  // I1: the batch continues the log. I3: no record follows in a segment that may have ended.
+  PIPIT_ASSERT(batch.begins == (batch.segment != written_to_));
+  PIPIT_ASSERT(batch.offset == (batch.begins ? kSegmentHeader : committed_end_));
+  PIPIT_ASSERT(batch.begins || !(half_begun_ || batch.segment->poisoned));
   if (batch.begins)
     if (auto failure = begin_segment(batch)) return failure;
   const BatchHeader header{.number = batch.number,
@@ -288,6 +304,8 @@ std::optional<WriteFailure> FileStore::write_batch(Batch& batch) {
   if (failure && !failure->poisons && reserve_.is_tight() && takes_reserve(batch, failure->error))
     failure = log_.write(write);
   if (failure) return failure;
+  // I5: acknowledgements and erasures follow the sync.
+  PIPIT_ASSERT(!log_.has_unsynced() || (!batch.wants_sync && batch.erases.empty()));
   // The deletions are on the disk and stand. The store retries what it cannot overwrite now.
   if (!batch.erases.empty()) erase(batch.erases, *batch.segment, batch.offset + batch.bytes.size());
   return {};
@@ -324,6 +342,8 @@ std::optional<WriteFailure> FileStore::begin_segment(Batch& batch) {
     (void)vfs_.remove(SegmentFiles::data_name(batch.segment->id));
     return WriteFailure{created.take_error(), false, false};
   }
+  PIPIT_ASSERT(!log_.has_unsynced());  // I5: only the active segment can be torn
+  PIPIT_ASSERT(fits_checkpoint(batch.checkpoint, *batch.segment, batch.given_up));  // I3, I4
   const Checkpoint checkpoint{++state_.generation, std::move(batch.checkpoint)};
   checkpoint_bytes_.store(checkpoint.body.size(), std::memory_order_relaxed);
   bool replaces = false;
@@ -390,6 +410,7 @@ void FileStore::commit(Batch& batch) {
 
 void FileStore::retire(const std::vector<std::shared_ptr<Segment>>& segments) {
   for (const auto& segment : segments) {
+    PIPIT_ASSERT(segment->live == 0);  // I4
     // Several pending checkpoints may drop the same segment.
     if (!std::exchange(segment->is_retired, true)) retired_.push_back(segment);
     segment->ids_until_ns = 0;  // so it stays dead if the clock is set back
@@ -419,9 +440,11 @@ Ticket FileStore::fail_all(const WriteFailure& failure) {
     if (batch.begins) number_ = batch.number_before;
   }
   for (const auto& [id, stream] : state_.streams) {
+    PIPIT_ASSERT(stream->last_seq <= stream->committed_seq);  // I2
     stream->last_ticket = 0;
     stream->ids_from = 0;  // sequences that it left behind come again
   }
+  PIPIT_ASSERT(state_.segments.back() == written_to_ && state_.dropping.empty());  // I2
   names_.clear();
   state_.active().end = committed_end_;
   is_written(pending_bytes_);
@@ -459,14 +482,18 @@ bool FileStore::is_roomy(const Segment& segment) {
 void FileStore::give_up(const std::vector<std::shared_ptr<Segment>>& segments) {
   std::vector<std::string> unneeded;
   for (const auto& segment : segments) {
+    PIPIT_ASSERT(segment->is_retired && !segment->is_pinned() && segment != written_to_);  // I4
     files_.forget(*segment);
     std::string name = SegmentFiles::data_name(segment->id);
     (void)vfs_.remove(SegmentFiles::index_name(segment->id));
+    const bool is_wiped =
+        !segment->has_torn_end || SegmentFiles::cut_to_records(vfs_, *segment).ok();
     // What was damaged is kept for somebody to look at.
     may_have_damaged_files_ = may_have_damaged_files_ || segment->damaged;
     if (segment->damaged)
       (void)vfs_.rename(name, name + SegmentFiles::kDamagedSuffix);
-    else if (segment->may_be_reused || !vfs_.remove(name))  // the next compaction step wipes it
+    else if ((segment->may_be_reused && is_wiped) ||
+             !vfs_.remove(name))  // the next compaction step wipes it
       unneeded.push_back(std::move(name));
     else
       (void)vfs_.sync_names();

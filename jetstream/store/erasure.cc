@@ -6,6 +6,7 @@
 //   segments that the start has set aside             are searched, too, but never removed
 //   `spare` and `room`                                are wiped
 //   the unused end of a segment in a reused file      is cut off, or wiped in the active segment
+//   the end of the log that a power cut has torn      is cut off, also without an erasure
 //
 // Each file is wiped once, so a series of erasures costs little more than its own records. All of this runs under the turn lock.
 #include <algorithm>
@@ -127,12 +128,30 @@ Result<void> erase_in_file_set_aside(Vfs& vfs, const Lineage& lineage, const std
   return SegmentFiles::erase(*file.value(), format, {});
 }
 
+// A failure is left for the next call. The checkpoints keep the flag, so a restart tries again, too.
+void wipe_torn_ends(Vfs& vfs, FairMutex& mutex, const State& state) {
+  std::unique_lock lock(mutex);
+  std::vector<std::shared_ptr<Segment>> torn;
+  for (const auto& segment : state.segments)
+    if (segment->has_torn_end) torn.push_back(segment);
+  lock.unlock();
+  for (const auto& segment : torn) {
+    if (!SegmentFiles::cut_to_records(vfs, *segment)) continue;
+    const std::lock_guard relock(mutex);
+    segment->has_torn_end = false;
+  }
+}
+
 }  // namespace
 
 // `active` is the segment that was written last, up to `active_end`.
 void FileStore::erase(std::span<const Erase> erases, const Segment& active, uint64_t active_end) {
   unfinished_.insert(unfinished_.end(), erases.begin(), erases.end());
   unswept_.insert(unswept_.end(), erases.begin(), erases.end());
+  // Until a checkpoint has recorded a torn end, the next start has to find it as it is.
+  PIPIT_ASSERT(!active.has_torn_end || (erases.empty() && half_begun_));
+  if (active.has_torn_end) return;
+  if (!half_begun_) wipe_torn_ends(vfs_, mutex_, state_);
   if (unswept_.empty() && unfinished_.empty() && !erase_fault_) return;
   const bool is_retry = erases.empty() || erase_fault_;
   std::set<std::shared_ptr<Segment>> with_blocks;

@@ -102,6 +102,11 @@ Result<Receipt> FileStore::put(Record& record, std::span<const Erase> erases, Ba
   PIPIT_ASSERT(mutex_.is_held_by_caller());
   Batch& batch = in ? *in : batch_for(record.most_size(), record.kind == RecordKind::message);
   const uint64_t offset = batch.offset + batch.bytes.size();
+  // I1: the record goes to the end of the log.
+  PIPIT_ASSERT(&batch == &pending_.back() && !batch.in_flight);
+  PIPIT_ASSERT(batch.segment == state_.segments.back() && offset == batch.segment->end);
+  // I5: recovery relies on the checkpoint's record of the sync mode.
+  PIPIT_ASSERT(batch.segment->syncs_always == options_.sync_always);
   record.batch = batch.number;
   const size_t undo_before = batch.undo.size();
   if (auto applied = state_.apply(record, offset, true, &batch.undo, again, patience); !applied) {
@@ -292,7 +297,7 @@ Result<std::vector<SequenceRange>> FileStore::lost(StreamId id) {
   const std::lock_guard lock(mutex_);
   auto stream = stream_of(id);
   if (!stream) return stream.take_error();
-  return stream.value()->lost;
+  return ranges_without(stream.value()->lost, stream.value()->accepted);
 }
 
 // What the limits say of a message, if it is refused, and what goes for it.
@@ -414,7 +419,6 @@ Result<Receipt> FileStore::append_group(StreamId id, std::span<const NewMessage>
     auto verdict = judge(*timers, timer, patience);
     if (!verdict) return verdict.take_error();
     Record record = record_of(*timers, timers->last_seq + 1, timer, verdict.value().evicts, clock_);
-    record.group_first = record.group_last = record.seq;  // as NewMessage::needs_earlier does
     return put(record, {}, &batch, verdict.value().again, patience);
   };
   const auto put_all = [&]() -> Result<uint64_t> {
@@ -425,8 +429,7 @@ Result<Receipt> FileStore::append_group(StreamId id, std::span<const NewMessage>
       Record record = record_of(stream, first + i, messages[i], verdict.value().evicts, clock_);
       if (absent) record.kind = RecordKind::skip;
       if (!packed.empty()) use_packed(record, packed[i]);
-      // An earlier hole drops the timer, and so must drop its message too.
-      if (group || messages[i].needs_earlier || timers != nullptr) {
+      if (group) {
         record.group_first = first;
         record.group_last = last;
       }

@@ -11,27 +11,29 @@
 // I3  A segment is begun by a checkpoint that is on the disk, twice, before the first record of it.
 //     If that fails, no record follows in the old one either: a copy may already say that it ended.
 // I4  A segment is given up only when no copy of the checkpoint names it any more, and no reader pins it.
+// I5  After a power cut, the state is that after a prefix of the records, with whole groups and all that was synced. So a record
+//     proves all earlier ones, also those of other streams.
 //
 // Recovery (recovery.cc):
 // 1. The newer valid checkpoint is read. If both copies are damaged, or one is of a later version, the start fails and
 //    nothing is changed. Damaged definitions in the active segment are written again from their copies (definition_copies.h).
-// 2. Unless the mark says that the store was closed, the active segment is synced and its records are applied one by one.
-//    A record with a damaged body, or one that is missing between two others of its stream, is lost: its sequence is
-//    listed in the stream's state and reported. Records after the damage are kept.
+// 2. Unless the mark says that the store was closed, the active segment is synced and its records are applied one by one,
+//    up to the end of the log (log_end.h). Before that end, a record with a damaged body, or one that is missing between two
+//    others of its stream, is lost: its sequence is listed in the stream's state and reported. Later records are kept.
 // 3. If nothing is missing, sequences continue without a gap. That is also so if a kill has cut the last batch, which was
 //    not acknowledged yet: its complete records are kept, an incomplete group is dropped, and no loss is reported.
-//    On Windows the store cannot distinguish a kill from a power cut, so step 4 applies to a cut batch.
+//    Nor is it for an end that a power cut has torn. Then only the streams that acknowledged before the sync, or may have, skip
+//    sequences as in step 4. On Windows the store cannot distinguish a kill from a power cut.
 // 4. Otherwise records that can no longer be seen may have been acknowledged: the last batch is incomplete in another way,
 //    the mark names a later batch, the file is shorter than its capacity, or something in it was damaged. Then each stream
 //    continues above the sequence that the checkpoint reserved. Records that the header of the last batch or the mark
 //    names, and that are missing, are lost and reported.
 // 5. The segment is sealed after its last record, and a new checkpoint begins a new segment. An undamaged file may be cut to
-//    that length. A damaged segment is kept as it is and never reused.
+//    that length. A damaged segment is never reused. A torn end is cut off only after that checkpoint, so
+//    an interrupted start finds the same end again.
 //
-// A power cut may leave holes in unsynced batches. docs/STORE_FORMAT.md, "Recovery", lists the intact records that are
-// then dropped. The messages of a missing segment are reported as lost.
+// The messages of a missing segment are reported as lost.
 // Segments that the checkpoint does not list are removed or set aside (folder_audit.h).
-// cut_batch() in segment_scan.h recognises the work of a kill.
 //
 // Why one log. CPU time for one batch, on ext4 on a virtual disk, with g++ 12:
 //   batch           growing file   allocated file   file written before   journal and 100 streams
@@ -131,7 +133,10 @@ struct RecoveryReport {
   uint32_t repaired_definitions = 0;
   std::vector<std::string> set_aside;  // files that wait for a repair, also those of earlier starts
   bool damaged_tail = false;           // sequences jump: some may have been given out already
-  bool cut_batch = false;  // the process died while it wrote; nothing of that was acknowledged
+  bool cut_batch = false;   // the process died while it wrote; nothing of that was acknowledged
+  bool torn_write = false;  // a power cut has torn the end of the log, which was discarded
+  // With `torn_write`: the streams that may have acknowledged some of the discarded records.
+  std::vector<StreamId> unsynced_streams;
 };
 
 // For a store that is opened before its user is ready, or without one.

@@ -14,6 +14,12 @@ Result<FileWindow> FileWindow::open(Result<std::shared_ptr<File>> file, uint64_t
   return FileWindow(std::move(file).value(), std::min(most, size.value()));
 }
 
+void FileWindow::end_at(uint64_t size) {
+  size_ = std::min(size_, size);
+  const uint64_t visible = size_ - std::min(size_, loaded_at_);
+  loaded_ = loaded_.first(to_size(std::min<uint64_t>(loaded_.size(), visible)));
+}
+
 Bytes FileWindow::at(uint64_t offset, size_t least) {
   if (offset >= size_ || has_failed()) return {};
   const uint64_t end = std::min(offset + least, size_);

@@ -32,6 +32,7 @@ class FileWindow {
 
   uint64_t size() const { return size_; }
   void set_ahead(size_t bytes) { ahead_ = bytes; }
+  void end_at(uint64_t size);  // the rest of the file is hidden from now on
   // The bytes from `offset` on: at least `least`, unless the file ends before. Valid until the next call.
   Bytes at(uint64_t offset, size_t least);
   // read_record() at `offset`. The buffer grows for a large record. The views in the result are valid until the next call.

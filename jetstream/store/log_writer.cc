@@ -57,6 +57,10 @@ Result<std::shared_ptr<File>> LogWriter::create_file(const Segment& segment, boo
 std::optional<WriteFailure> LogWriter::write(const Write& batch) {
   const bool begins = batch.new_file != nullptr;
   File& file = begins ? *batch.new_file : *file_;
+  // I1 in file_store.h: recovery ignores a batch whose number does not rise.
+  PIPIT_ASSERT(begins || batch.header.number > last_written_.number);
+  PIPIT_ASSERT(batch.offset + batch.bytes.size() <= batch.segment.capacity);
+  PIPIT_ASSERT(!begins || !has_unsynced_);
   BatchHeader header = batch.header;
   header.length = static_cast<uint32_t>(batch.bytes.size());
   header.synced = begins ? 0 : synced_number_;

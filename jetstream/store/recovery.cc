@@ -3,10 +3,13 @@
 #include <cerrno>
 #include <set>
 
+#include "jetstream/store/accepted_losses.h"
 #include "jetstream/store/checkpoint.h"
 #include "jetstream/store/file_store.h"
 #include "jetstream/store/index_builder.h"
 #include "jetstream/store/lineage.h"
+#include "jetstream/store/log_end.h"
+#include "jetstream/store/refusals.h"
 #include "jetstream/store/segment_scan.h"
 #include "jetstream/store/stream_list.h"
 #include "jetstream/store/unfinished_erasures.h"
@@ -14,7 +17,7 @@
 namespace pipit::js::store {
 namespace {
 
-// A deletion in favour of a message, of which a power cut has left the deletion alone.
+// A deletion in favour of a message that corruption has destroyed.
 bool lacks_its_message(const State& state, const SegmentSurvey& seen, const Record& record) {
   if (record.kind != RecordKind::remove || record.evicts == 0) return false;
   if (seen.is_erased(record.stream, record.evicts)) return false;  // it was there
@@ -28,59 +31,6 @@ bool lacks_its_message(const State& state, const SegmentSurvey& seen, const Reco
 
 bool is_of_torn_group(const SegmentSurvey& seen, const Record& record) {
   return record.group_last != 0 && seen.torn.contains(group_of(record));
-}
-
-// A mirror continues after its last sequence, so it would never copy a torn message again. Returns the offset of the first
-// unsynced record that would move a mirror past such a message.
-std::optional<uint64_t> find_torn_mirror(const State& state, SegmentScan scan,
-                                         const SegmentSurvey& seen) {
-  if (!seen.hole) return std::nullopt;
-  std::map<StreamId, uint64_t> last_seqs;  // of the mirrors
-  for (const auto& [id, stream] : state.streams)
-    if (stream->settings.copy) last_seqs[id] = stream->last_seq;
-  for (SegmentScan::Found found; (found = scan.next()) != SegmentScan::Found::end;) {
-    if (found != SegmentScan::Found::record) continue;
-    const Record& record = scan.parsed().record;
-    const bool is_readable = scan.parsed().body_good;
-    if (const auto last = last_seqs.find(record.stream); last != last_seqs.end()) {
-      const bool follows_gap = record.prev_seq > std::exchange(last->second, record.seq);
-      const bool is_dropped =
-          record.kind == RecordKind::message && (!is_readable || is_of_torn_group(seen, record));
-      if (seen.has_hole_up_to(scan.offset()) && (follows_gap || is_dropped)) return scan.offset();
-    }
-    if (StreamSettings settings; record.kind == RecordKind::stream_put && is_readable &&
-                                 decode_settings(record.payload, settings)) {
-      if (settings.copy)
-        last_seqs[record.stream] = record.seq;
-      else
-        last_seqs.erase(record.stream);
-    }
-  }
-  return std::nullopt;
-}
-
-// Ends the log before any gap in a mirror, as if the power had failed a little earlier. False: there is no such gap.
-bool truncate_at_torn_mirror(State& state, const std::shared_ptr<File>& file, bool verify,
-                             FileWindow& view, SegmentSurvey& seen) {
-  const SegmentFormat& format = state.active().format;
-  const uint64_t size = view.size();
-  // The rest may have an erasure, without which an earlier body counts as torn.
-  while (const auto end = find_torn_mirror(state, {view, format, verify}, seen)) {
-    view = FileWindow(file, *end);
-    seen = survey(view, format, seen.synced, verify);
-  }
-  if (view.size() == size || view.has_failed()) return false;
-  // A later erasure would not find these copies. Recovery does not depend on it, because the disk may be read-only.
-  if (file->truncate(view.size())) (void)file->sync();
-  return true;
-}
-
-// A hole may have taken what replaces the messages that a later record deletes. They do not return if they were erased, or
-// if the stream's limits could then delete older ones in their place.
-bool is_undone_by_hole(const Stream* stream, const Record& record) {
-  if (record.kind != RecordKind::remove || record.erases || stream == nullptr) return false;
-  const StreamSettings& limits = stream->settings;
-  return limits.max_msgs <= 0 && limits.max_bytes <= 0 && limits.max_msgs_per_subject <= 1;
 }
 
 // True if the record that `scan` has found is the first that the cut takes: a group that was cut goes as a whole.
@@ -126,19 +76,27 @@ Result<void> take_index(State& state, IndexBuilder& builder) {
   return {};
 }
 
-void jump_sequences(State& state, const Segment& segment, uint64_t damage_begin) {
+void jump_sequence(Stream& stream, const Segment& segment, uint64_t damage_begin) {
+  if (stream.settings.copy) return;
   // No more records than fit behind the damage can have been lost, and none above the mark.
   const uint64_t most =
       State::reserve_for(segment.capacity - std::min(segment.capacity, damage_begin));
-  for (const auto& [id, stream] : state.streams) {
-    if (stream->settings.copy) continue;
-    if (!stream->lost.empty())
-      stream->last_seq = std::max(stream->last_seq, stream->lost.back().last);
-    const uint64_t mark = std::min(stream->reserved_seq, stream->last_seq + most);
-    // A stream that began behind the checkpoint has no mark yet.
-    stream->last_seq =
-        std::max(stream->last_seq, stream->reserved_seq == 0 ? stream->last_seq + most : mark);
-  }
+  if (!stream.lost.empty()) stream.last_seq = std::max(stream.last_seq, stream.lost.back().last);
+  const uint64_t mark = std::min(stream.reserved_seq, stream.last_seq + most);
+  // A stream that began behind the checkpoint has no mark yet.
+  stream.last_seq =
+      std::max(stream.last_seq, stream.reserved_seq == 0 ? stream.last_seq + most : mark);
+}
+
+void jump_sequences(State& state, const Segment& segment, uint64_t damage_begin) {
+  for (const auto& [id, stream] : state.streams) jump_sequence(*stream, segment, damage_begin);
+}
+
+// A crash between two batches can separate a message from the deletions for its limits, and leaves no other trace.
+bool exceeds_limits(const Stream& stream) {
+  const StreamSettings& limits = stream.settings;
+  return !limits.discard_new &&
+         (too_many(limits, stream.messages) || too_large(limits, stream.bytes));
 }
 
 // A full or read-only disk leaves the store readable, and the store tries again later.
@@ -190,6 +148,8 @@ Result<void> FileStore::recover() {
     segment->has_unknown_copies = segment->is_dead(0) && segment->counted > 0;
 
   std::set<std::string> there(names.value().begin(), names.value().end());
+  if (there.contains(kAcceptedName) && load_accepted_losses(vfs_, state_))
+    (void)save_accepted_losses(vfs_, state_);  // the next start tries again
   PIPIT_TRY(audit_.begin(state_, there));
   (void)Lineage::update_file(vfs_, state_);  // the next start tries again
   // What is listed and not there is lost; all else goes on.
@@ -253,11 +213,11 @@ Result<void> FileStore::recover() {
   must_roll_ = half_begun_ = true;
   // A record that went may have been the one that made room for what came after it, or for lower
   // limits.
-  const bool damage = report_.damaged_tail || report_.cut_batch ||
+  const bool damage = report_.damaged_tail || report_.cut_batch || report_.torn_write ||
                       report_.damaged_places + report_.damaged_bodies + report_.erased_bodies > 0;
   for (const auto& [id, stream] : state_.streams) {
     stream->committed_seq = stream->last_seq;
-    stream->untrimmed = damage || changed.contains(id);
+    stream->untrimmed = damage || changed.contains(id) || exceeds_limits(*stream);
   }
   const auto begin = [this]() -> Batch {
     const std::lock_guard lock(mutex_);
@@ -319,6 +279,7 @@ Result<void> FileStore::start_afresh() {
   auto segment = std::make_shared<Segment>();
   segment->id = state_.next_segment;
   segment->format = {vfs_.random(), clock_.wall_ns()};
+  segment->syncs_always = options_.sync_always;
   segment->capacity = aligned(next_capacity());
   auto created = log_.create_file(*segment);
   while (!created && created.error().sys_errno == ENOSPC && tighten(segment->capacity)) {
@@ -354,23 +315,16 @@ Result<void> FileStore::replay(Segment& segment, std::set<StreamId>& changed) {
 
   std::map<StreamId, std::vector<SequenceRange>> known_lost;
   for (const auto& [id, stream] : state_.streams) known_lost[id] = stream->lost;
-  SegmentSurvey seen = survey(view, segment.format, mark ? mark->number : 0, options_.verify);
+  const bool shortened = view.size() < segment.capacity;
+  const LogEnd end = find_log_end(view, segment, mark, vfs_.boot(), options_.verify);
+  const SegmentSurvey& seen = end.seen;
+  const std::optional<CutBatch>& cut = end.cut;
+  report_.cut_batch = cut.has_value();
+  report_.torn_write = segment.has_torn_end = end.is_torn;
   std::vector<Erase> erases;
   // Messages and their offsets, until a record says that they were erased.
   std::map<std::pair<StreamId, uint64_t>, uint32_t> unreadable;
   uint64_t damage_begin = ~uint64_t{0};
-  const bool shortened = view.size() < segment.capacity;
-  const bool intact =
-      !shortened && verdict == SegmentVerdict::good && header.format.key == segment.format.key;
-  // After a power cut the disk may hold any part of what was written, and of much more than one
-  // batch.
-  std::optional<CutBatch> cut;
-  if (intact && header.boot != 0 && header.boot == vfs_.boot())
-    cut = cut_batch(view, header, options_.verify);
-  if (cut && mark && mark->number >= cut->number) cut.reset();  // it was whole once
-  report_.cut_batch = cut.has_value();
-  const bool was_truncated =
-      !cut && truncate_at_torn_mirror(state_, file.value(), options_.verify, view, seen);
   // An earlier start may have left an index. A power cut could bring it back if it were only overwritten.
   (void)vfs_.remove(SegmentFiles::index_name(segment.id));
   const auto messages = [&](IndexSink& sink) -> Result<void> {
@@ -396,6 +350,9 @@ Result<void> FileStore::replay(Segment& segment, std::set<StreamId>& changed) {
     if (record.kind == RecordKind::stream_drop) dropped.insert(record.stream);
     const bool good = scan.parsed().body_good && !is_of_torn_group(seen, record) &&
                       (record.batch <= seen.synced || !lacks_its_message(state_, seen, record));
+    // I5: after the batches that are known to be synced, only an erasure leaves a record unreadable.
+    PIPIT_ASSERT(!end.may_follow_power_cut || record.batch <= seen.synced ||
+                 scan.parsed().body_good || seen.is_erased(record.stream, record.seq));
     if (scan.has_bad_header()) segment.damaged = true;
     ++report_.records;
     report_.damaged_bodies += !good;
@@ -429,18 +386,16 @@ Result<void> FileStore::replay(Segment& segment, std::set<StreamId>& changed) {
         if (!place) return place.take_error();
       }
     }
-    const bool takes_effect = good && !(seen.has_hole_up_to(scan.offset()) &&
-                                        is_undone_by_hole(state_.find(record.stream), record));
-    if (takes_effect) audit_.note(record);
-    PIPIT_TRY(state_.apply(record, scan.offset(), takes_effect, nullptr));
+    if (good) audit_.note(record);
+    PIPIT_TRY(state_.apply(record, scan.offset(), good, nullptr));
   }
   PIPIT_TRY(view.status());  // what could not be read must not count as missing
   state_.active_index = nullptr;
   PIPIT_TRY(take_index(state_, builder));
   // Of a batch that was acknowledged not even the header is there.
-  const bool ends_early = mark && mark->number > scan.batch().number;
-  if (!intact || ends_early || was_truncated || (!cut && !scan.whole_tail())) {
-    report_.damaged_tail = !scan.whole_tail() || shortened || ends_early || was_truncated;
+  const bool ends_early = seen.synced > scan.batch().number;
+  if (!end.is_intact || ends_early || end.lacks_records(scan)) {
+    report_.damaged_tail = !scan.whole_tail() || shortened || ends_early;
     damage_begin = std::min(damage_begin, scan.data_end());
     const auto miss = [this](StreamId id, uint64_t last) {
       Stream* const stream = state_.find(id);
@@ -448,19 +403,21 @@ Result<void> FileStore::replay(Segment& segment, std::set<StreamId>& changed) {
         state_.lose(*stream, {stream->last_seq + 1, last});
     };
     // The batch in front of the cut says what should have followed, and the mark what came last.
-    if (!scan.whole_tail()) miss(scan.batch().stream, scan.batch().last_seq);
-    if (ends_early) miss(mark->stream, mark->last_seq);
+    if (end.lacks_records(scan)) miss(scan.batch().stream, scan.batch().last_seq);
+    if (mark && mark->number > scan.batch().number) miss(mark->stream, mark->last_seq);
   }
   if (damage_begin != ~uint64_t{0}) {
     segment.damaged = true;
     jump_sequences(state_, segment, damage_begin);
   }
-  for (const auto& [id, stream] : state_.streams)
-    for (const SequenceRange range : stream->lost) {
-      const auto& known = known_lost[id];
-      if (std::find(known.begin(), known.end(), range) == known.end())
-        lost_.emplace_back(id, range);
+  for (const auto& [id, stream] : state_.streams) {
+    if (end.is_torn && (!segment.syncs_always || stream->settings.async)) {
+      report_.unsynced_streams.push_back(id);
+      if (damage_begin == ~uint64_t{0}) jump_sequence(*stream, segment, segment.end);
     }
+    for (const SequenceRange range : ranges_without(stream->lost, known_lost[id]))
+      lost_.emplace_back(id, range);
+  }
   unfinished_ = unswept_ = std::move(erases);  // begin_segment() finishes or saves them
   return {};
 }

@@ -16,17 +16,6 @@
 namespace pipit::js::store {
 namespace {
 
-std::vector<SequenceRange> ranges_without(const std::vector<SequenceRange>& ranges,
-                                          const SequenceSet& set) {
-  std::vector<SequenceRange> left;
-  for (const SequenceRange range : ranges)
-    for (uint64_t seq = set.next_absent(range.first); seq <= range.last;) {
-      left.push_back({seq, std::min(set.next_present(seq) - 1, range.last)});
-      seq = set.next_absent(left.back().last + 1);
-    }
-  return left;
-}
-
 void insert_overlap(SequenceSet& into, const SequenceSet& from, SequenceRange range) {
   for (uint64_t seq = from.next_present(range.first); seq <= range.last;) {
     const uint64_t end = from.next_absent(seq);

@@ -327,9 +327,10 @@ Result<void> SegmentFiles::cut_to_records(Vfs& vfs, const Segment& segment) {
   if (!file) return file.error().sys_errno == ENOENT ? Result<void>() : file.take_error();
   const auto size = file.value()->size();
   if (!size) return size.error();
-  if (size.value() <= segment.end) return {};
-  PIPIT_TRY(file.value()->truncate(segment.end));
-  return file.value()->sync();
+  const bool is_longer = size.value() > segment.end;
+  if (is_longer) PIPIT_TRY(file.value()->truncate(segment.end));
+  // An earlier attempt may have cut off a torn end without syncing that.
+  return is_longer || segment.has_torn_end ? file.value()->sync() : Result<void>();
 }
 
 void SegmentFiles::add_to_index(LiveParts& parts, const ParsedRecord& parsed, uint64_t offset) {

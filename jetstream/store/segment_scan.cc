@@ -185,53 +185,25 @@ SegmentSurvey survey(FileWindow& bytes, const SegmentFormat& format, uint32_t sy
     uint32_t batch = 0;
   };
   std::map<GroupName, Group> groups;  // that are not complete
-  // Only the rest of the segment shows whether such a place was synced or erased.
-  struct Damage {
-    uint64_t offset = 0;
-    uint32_t batch = 0, stream = 0;
-    uint64_t seq = 0;  // of a message of which only the body is unreadable; otherwise 0
-  };
-  std::vector<Damage> damages;
-  std::map<GroupName, uint64_t> after_damage;  // with their offsets
-  bool is_in_hole = false;
   SegmentSurvey seen;
   seen.synced = synced;
   SegmentScan scan(bytes, format, verify);
   for (SegmentScan::Found found; (found = scan.next()) != SegmentScan::Found::end;) {
-    if (found == SegmentScan::Found::batch) {
+    if (found == SegmentScan::Found::batch)
       seen.synced = std::max(seen.synced, scan.batch().synced);
-      if (std::exchange(is_in_hole, false))
-        damages.push_back({scan.offset(), scan.batch().number - 1});
-    }
-    const bool is_record = found == SegmentScan::Found::record;
-    if (found == SegmentScan::Found::damage) is_in_hole = true;
-    if (!is_record) continue;
+    if (found != SegmentScan::Found::record || !scan.parsed().body_good) continue;
     const Record& record = scan.parsed().record;
-    if (std::exchange(is_in_hole, false)) damages.push_back({scan.offset(), record.batch});
-    if (!scan.parsed().body_good) {
-      damages.push_back({scan.offset(), record.batch, record.stream,
-                         record.kind == RecordKind::message ? record.seq : 0});
-      continue;
-    }
     if (record.kind == RecordKind::remove && record.erases)
       for (size_t at = 0; at + 16 <= record.payload.size(); at += 16)
         seen.erased[record.stream].push_back({get<uint64_t>(record.payload.data() + at),
                                               get<uint64_t>(record.payload.data() + at + 8)});
     if (record.group_last == 0) continue;
-    if (!damages.empty() && record.batch > seen.synced)
-      after_damage[group_of(record)] = scan.offset();
     Group& group = groups[group_of(record)];
     group.last = record.group_last;
     group.batch = record.batch;
     group.found.insert(record.seq);
     if (group.found.size() == group.last - record.group_first + 1) groups.erase(group_of(record));
   }
-  const auto hole = std::ranges::find_if(damages, [&seen](const Damage& each) {
-    return each.batch > seen.synced && (each.seq == 0 || !seen.is_erased(each.stream, each.seq));
-  });
-  if (hole != damages.end()) seen.hole = hole->offset;
-  for (const auto& [name, offset] : after_damage)
-    if (seen.has_hole_up_to(offset)) seen.torn.insert(name);
   for (const auto& [name, group] : groups) {
     if (group.batch <= seen.synced) continue;
     uint64_t seq = name.second;

@@ -77,16 +77,13 @@ using GroupName = std::pair<uint32_t, uint64_t>;  // stream, first sequence
 // A summary of the whole segment, needed before its records are applied.
 struct SegmentSurvey {
   uint32_t synced = 0;  // the last batch that is known to have been on the disk
-  // Where the first torn record begins, or the first gap ends, in the batches after `synced`. An erased body is not torn.
-  std::optional<uint64_t> hole;
-  // Groups that follow `hole`, or of which a crash left only a part. One that was on the disk before the last batch was
+  // Groups of which a crash left only a part. One that was on the disk before the last batch was
   // written was whole, and is only damaged: its other messages stay.
   std::set<GroupName> torn;
   // By stream. Bodies are overwritten when what says so is on the disk, and all in front of it.
   std::map<uint32_t, std::vector<SequenceRange>> erased;
 
   bool is_erased(uint32_t stream, uint64_t seq) const;
-  bool has_hole_up_to(uint64_t offset) const { return hole && *hole <= offset; }
 };
 // `synced`: what is known of it otherwise.
 SegmentSurvey survey(FileWindow& bytes, const SegmentFormat& format, uint32_t synced,

@@ -184,4 +184,31 @@ bool SequenceSet::assign(std::vector<SequenceRange> runs, uint64_t base,
   return true;
 }
 
+std::vector<SequenceRange> ranges_without(const std::vector<SequenceRange>& ranges,
+                                          const SequenceSet& set) {
+  std::vector<SequenceRange> left;
+  for (const SequenceRange range : ranges)
+    for (uint64_t seq = set.next_absent(range.first); seq <= range.last;) {
+      left.push_back({seq, std::min(set.next_present(seq) - 1, range.last)});
+      seq = set.next_absent(left.back().last + 1);
+    }
+  return left;
+}
+
+std::vector<SequenceRange> ranges_without(const std::vector<SequenceRange>& ranges,
+                                          const std::vector<SequenceRange>& others) {
+  std::vector<SequenceRange> left;
+  for (SequenceRange range : ranges) {
+    bool has_rest = true;
+    for (auto other = std::ranges::lower_bound(others, range.first, {}, &SequenceRange::last);
+         has_rest && other != others.end() && other->first <= range.last; ++other) {
+      if (other->first > range.first) left.push_back({range.first, other->first - 1});
+      has_rest = other->last < range.last;
+      range.first = other->last + 1;
+    }
+    if (has_rest) left.push_back(range);
+  }
+  return left;
+}
+
 }  // namespace pipit::js::store

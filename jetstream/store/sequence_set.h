@@ -44,4 +44,10 @@ class SequenceSet {
   uint64_t base_ = 0;                // of the first bit
 };
 
+// The parts of `ranges` that are not in `set`, or in the sorted `others`.
+std::vector<SequenceRange> ranges_without(const std::vector<SequenceRange>& ranges,
+                                          const SequenceSet& set);
+std::vector<SequenceRange> ranges_without(const std::vector<SequenceRange>& ranges,
+                                          const std::vector<SequenceRange>& others);
+
 }  // namespace pipit::js::store

@@ -47,11 +47,14 @@ struct Segment {
   bool sorted = false;         // stream by stream
   bool poisoned = false;       // a sync of it failed: to be written again elsewhere
   bool damaged = false;        // some of it is not what was written
-  bool was_examined = false;   // for compression, which is not tried again
+  // Its writer acknowledged only synced records, except those of async streams. False also if that is not known.
+  bool syncs_always = false;
+  bool has_torn_end = false;  // a power cut has left records after `end`, which are not wiped yet
+  bool was_examined = false;  // for compression, which is not tried again
   bool has_compressed_copy = false;  // which has replaced it
-  bool being_indexed = false;  // somebody writes its index just now
-  bool is_retired = false;     // no checkpoint lists it, and only pins keep its files
-  bool may_be_reused = true;   // false: its payloads are due to leave the disk (compaction.h)
+  bool being_indexed = false;        // somebody writes its index just now
+  bool is_retired = false;           // no checkpoint lists it, and only pins keep its files
+  bool may_be_reused = true;         // false: its payloads are due to leave the disk (compaction.h)
   std::atomic<uint32_t> call_pins{0}, snapshot_pins{0};  // see pinned_segment.h
   // The parts that a copy has replaced. Their records are still here, and erasures have to reach them.
   struct CopiedPart {
@@ -61,7 +64,7 @@ struct Segment {
   };
   std::vector<CopiedPart> copied_parts;
   bool has_unknown_copies = false;  // it may have been copied before the start
-  LiveParts live_parts;  // until its index is written; also of streams that were deleted
+  LiveParts live_parts;             // until its index is written; also of streams that were deleted
   // The two sizes of its live messages at the last measurement (kept_bytes.h).
   struct Measured {
     uint64_t live_bytes = 0, kept_bytes = 0;
@@ -171,6 +174,7 @@ struct Stream {
   bool being_trimmed = false;  // whoever lowered them is about it
   Ticket trimmed_ticket = 0;   // until it is committed, readers may see more than the limits allow
   std::vector<SequenceRange> lost;
+  std::vector<SequenceRange> accepted;       // losses that are not reported (accepted_losses.h)
   std::vector<std::shared_ptr<Part>> parts;  // by sequence
   // What was found out and is still so.
   std::optional<IndexEntry> first;

@@ -121,8 +121,6 @@ struct NewMessage {
   std::string_view id;     // for find_id(); empty: none
   // The caller deletes the older messages of this subject next, so max_msgs_per_subject does not apply.
   bool rollup = false;
-  // It counts on records that were appended before it. Recovery drops it if a power cut has left a hole before it.
-  bool needs_earlier = false;
   bool more_comes = false;     // who appends it calls write_out() soon, perhaps after others
   bool awaited = false;        // somebody waits until it is durable(), though its stream is `async`
   bool beyond_limits = false;  // stored although memory is short, or discard_new would refuse it
@@ -283,6 +281,7 @@ class Store {
   // to it. Cheap, and without a lock as long as it is not so.
   virtual bool holds_more(uint64_t bytes) = 0;
   // What damage took, never a limit or a deletion.
+  // It omits the losses that an operator has accepted.
   virtual Result<std::vector<SequenceRange>> lost(StreamId id) = 0;
   // The second copies of the stream's messages; see NewMessage::copy. A crash or an earlier release may have left some missing or
   // outdated, so the caller compares them with the messages, and corrects them with set_copy().

@@ -214,7 +214,6 @@ store::NewMessage new_message(const Publish& publish) {
   message.id = publish.id;
   message.expires_ns = publish.expires_ns;
   message.rollup = publish.rollup != Publish::Rollup::none;
-  message.needs_earlier = publish.has_note || publish.copy_note != 0 || publish.by_stream;
   message.beyond_limits = publish.beyond_limits;
   message.more_comes = true;
   message.synced = publish.is_synced;

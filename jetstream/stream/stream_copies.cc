@@ -175,7 +175,6 @@ void Stream::append_group(std::vector<Grouped>& group, uint64_t failures, CopyOu
       if (noted && CopyNotes::may_be_needed(*setup_, *each.publish, true))
         noted = copy_notes_.write(*each.publish, {.preceding = messages.size()});
       messages.push_back(new_message(*each.publish));
-      messages.back().needs_earlier = true;  // a source continues after its newest copy
       continue;
     }
     store::NewMessage& gap = messages.emplace_back();

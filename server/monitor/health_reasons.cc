@@ -534,7 +534,9 @@ HealthReason damaged_messages(const std::string& account, const std::string& str
   reason.what = count_text(count, "message", "messages") + " of " + name_text(stream) +
                 (count == 1 ? " is damaged" : " are damaged");
   reason.more = "Damaged messages cannot be read. The other messages are intact.";
-  reason.todo = "Check the disk, then restore a backup.";
+  reason.todo =
+      "Check the disk. To accept the loss, stop the server, and run pipit check --repair "
+      "--accept-losses. Restoring a backup loses all newer messages.";
   reason.show = Show::stream;
   return reason;
 }
@@ -577,8 +579,9 @@ std::vector<HealthReason> judge_health(const Broker& broker) {
     const bool is_own =
         stream.starts_with(kMqttStreamPrefix) ||
         std::ranges::any_of(broker.settings()->options.leafnodes.remotes, is_its_outbox);
-    reason.todo =
-        is_own ? "Restore a backup." : "Restore a backup, or delete the stream to free its name.";
+    reason.todo = is_own ? "Restore a backup, which loses all newer messages."
+                         : "Restore a backup, which loses all newer messages, or delete the stream "
+                           "to free its name.";
     reasons.push_back(std::move(reason));
   }
   judge_fronts(broker, true, reasons);

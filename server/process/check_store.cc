@@ -37,7 +37,7 @@ int check_store(const std::string& program, const std::vector<std::string>& args
   namespace store = js::store;
   constexpr int kUnchecked = 2;
   std::string folder, account = "$G";
-  bool repair = false, gives_up = false, compacts = false;
+  bool repair = false, gives_up = false, accepts = false, compacts = false;
   store::Ambiguous ambiguous = store::Ambiguous::report;
   for (size_t i = 0; i < args.size(); ++i) {
     const std::string& arg = args[i];
@@ -47,6 +47,8 @@ int check_store(const std::string& program, const std::vector<std::string>& args
       gives_up = true;
     else if (arg == "--restore-ambiguous")
       ambiguous = store::Ambiguous::restore;
+    else if (arg == "--accept-losses")
+      accepts = true;
     else if (arg == "--compact")
       compacts = true;
     else if (arg == "--account" && i + 1 < args.size() && !args[i + 1].empty())
@@ -57,10 +59,10 @@ int check_store(const std::string& program, const std::vector<std::string>& args
       folder = "-";
   }
   if (folder.empty() || folder.front() == '-' ||
-      ((gives_up || ambiguous == store::Ambiguous::restore) && !repair)) {
+      ((gives_up || accepts || ambiguous == store::Ambiguous::restore) && !repair)) {
     std::fprintf(stderr,
                  "usage: %s check DIR [--repair [--account NAME] [--give-up-unreadable] "
-                 "[--restore-ambiguous]] [--compact]\n",
+                 "[--restore-ambiguous] [--accept-losses]] [--compact]\n",
                  program.c_str());
     return kUnchecked;
   }
@@ -80,6 +82,9 @@ int check_store(const std::string& program, const std::vector<std::string>& args
   auto report = !vfs       ? Result<store::CheckReport>(vfs.take_error())
                 : gives_up ? store::give_up_and_repair(*vfs.value(), pause, make, ambiguous)
                            : store::check(*vfs.value(), repair, make, ambiguous);
+  if (report && accepts)
+    if (auto accepted = store::accept_losses(*vfs.value(), report.value()); !accepted)
+      report = accepted.take_error();
   if (!report) {
     std::fprintf(stderr, "%s: %s\n", program.c_str(), report.error().text.c_str());
     if (report.error().sys_errno == EIO && !gives_up)
@@ -91,6 +96,9 @@ int check_store(const std::string& program, const std::vector<std::string>& args
   for (const store::Finding& finding : report.value().findings)
     std::printf("%s: %s%s\n", finding.file.c_str(), finding.text.c_str(),
                 finding.repaired ? " (repaired)" : "");
+  if (report.value().reported_losses > 0)
+    std::printf("%llu messages are reported as lost; --repair --accept-losses ends that report\n",
+                static_cast<unsigned long long>(report.value().reported_losses));
   // The configuration of a client's stream is a JSON object; internal streams have other text.
   const auto streams = std::ranges::count_if(
       report.value().configs, [](const std::string& config) { return config.starts_with('{'); });

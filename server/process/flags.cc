@@ -426,6 +426,7 @@ Other:
         --account NAME            with --repair: the account of streams that have lost their definition
         --give-up-unreadable      with --repair: count blocks that the disk keeps failing to read as lost
         --restore-ambiguous       with --repair: also restore ranges that may include deleted messages
+        --accept-losses           with --repair: stop reporting the messages that are lost
         --compact                 remove the payloads of deleted messages from the files
     import DIR [-c FILE] [-sd DIR]  copy the streams of a stopped nats-server from its store
                                   directory DIR; exit code 0: all copied, 1: some copied, 2: none copied

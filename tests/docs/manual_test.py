@@ -32,7 +32,7 @@ ALL_PAGES = PAGES | {name: Page(ROOT, name) for name in FOR_CONTRIBUTORS}
 KEYS_OF_NATS_SERVER = set((ROOT / "tests/docs/nats_server_keys.txt").read_text().split())
 # Flags that the manual names and --help does not: of other programs, and refused ones.
 OTHER_FLAGS = {"--repair", "--give-up-unreadable", "--max-bytes", "--max-age", "--routes", "--list", "--gc-sections",
-               "--restore-ambiguous", "--compact"}
+               "--restore-ambiguous", "--accept-losses", "--compact"}
 
 
 def links_lead_somewhere():

@@ -116,7 +116,9 @@ void RecoveryCheck::check_power_cut() {
   if (!ending_.has_failed) fail(check_prefix(known_, recovered, sure_, ending_.sync_always));
   const js::store::RecoveryReport& report = store_.recovery();
   if (report.damaged_tail || report.damaged_places + report.damaged_bodies + damaged_ > 0)
-    fail("a power cut is taken for damage");
+    fail("a power cut is taken for damage: " + std::to_string(report.damaged_places) + " places, " +
+         std::to_string(report.damaged_bodies) + " bodies, " + std::to_string(damaged_) + " reads" +
+         (report.damaged_tail ? ", the end" : ""));
   for (const auto& [id, stream] : recovered.streams)
     if (stream.has_lost && !(known_.streams.contains(id) && known_.streams.at(id).has_lost))
       fail("a power cut has caused a report of lost messages");
@@ -226,7 +228,8 @@ void RecoveryCheck::check_missing(StreamId id, const ModelStream& known,
   };
   // Where the end is damaged nobody knows what stood there: all that was written may have been
   // acknowledged, if not durably, and its sequence is not given out again.
-  const bool may_miss = store_.recovery().damaged_tail || store_.recovery().damaged_places > 0;
+  const js::store::RecoveryReport& report = store_.recovery();
+  const bool may_miss = report.damaged_tail || report.damaged_places > 0 || report.torn_write;
   for (const auto& [seq, message] : known.messages)
     if (may_miss && message.added <= ending_.written && stream.last_seq < seq)
       return fail("a sequence of a damaged end would be given out twice");

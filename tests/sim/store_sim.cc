@@ -15,6 +15,7 @@
 #include <cstdlib>
 #include <cstring>
 
+#include "jetstream/store/check.h"
 #include "jetstream/store/file_store.h"
 #include "jetstream/store/record_block.h"
 #include "tests/sim/clock_steps.h"
@@ -22,6 +23,7 @@
 #include "tests/sim/recovery_check.h"
 #include "tests/sim/sim_vfs.h"
 #include "tests/sim/store_model.h"
+#include "tests/sim/synced_batches.h"
 
 namespace pipit::sim {
 namespace {
@@ -69,12 +71,15 @@ class Simulation final : public StoreListener {
   void durable(Ticket through) override {
     if (through < durable_ || through > written_) fail("durable() went back or ahead of written()");
     durable_ = through;
+    if (const auto mark = decode_mark(mark_on(vfs_))) synced_[{mark->key, mark->number}] = through;
   }
   void failed(Ticket from, Ticket, const Error& error) override {
     if (killed_inside()) return;  // nobody is there to be told
     has_failed_ = has_life_failed_ = true;
     model_.take_back(std::max(from, written_ + 1));
     model_.doubt(from);
+    // The store never syncs that segment again, so its acknowledged end may really be lost.
+    if (from <= written_ && !power_will_go_) lost_a_sync_ = true;
     if (faults_ == 0 && vfs_.capacity == ~uint64_t{0})
       fail("a batch failed without a fault: " + error.text);
   }
@@ -91,6 +96,7 @@ class Simulation final : public StoreListener {
     // Tickets begin anew with each life.
     written_ = durable_ = last_ticket_ = 0;
     has_life_failed_ = false;
+    synced_.clear();
     if (is_mixed_ && !convert_to_format1(vfs_, [this] { return below(4) != 0; }))
       return fail("no conversion to format 1");
     was_set_ |= has_steps_ && steps_.maybe(12);
@@ -581,11 +587,32 @@ class Simulation final : public StoreListener {
       // Not also where a failed sync has taken something: that would be two faults at once.
       if (below(4) == 0 && !has_failed_) flip_a_bit(disk, end);
       Deaf listener;
+      if (end.is_power_cut_alone() && below(4) == 0) interrupt_start(disk);
+      if (end.is_power_cut_alone() && below(4) == 0) check_offline(disk);
       auto opened = FileStore::open(disk, clock_, listener, options_);
       if (!opened) return fail("open: " + opened.error().text);
       fail(RecoveryCheck(*opened.value(), model_, end).run());
     }
   }
+
+  // Cuts the power again, at some call of the start.
+  void interrupt_start(SimVfs& disk) {
+    disk.strike(disk.calls() + 1 + below(60), SimVfs::Fault::off);
+    Deaf listener;
+    (void)FileStore::open(disk, clock_, listener, options_);
+    disk.power_cut();
+    ++power_cuts_;
+  }
+
+  void check_offline(SimVfs& disk) {
+    const auto report = check(disk, false);
+    if (!report) return fail("check: " + report.error().text);
+    for (const Finding& finding : report.value().findings)
+      if (finding.kind == Finding::Kind::loss ||
+          (finding.kind != Finding::Kind::note && !has_failed_))
+        fail("after a power cut, check says of " + finding.file + ": " + finding.text);
+  }
+
   struct Deaf final : StoreListener {
     void written(Ticket) override {}
     void durable(Ticket) override {}
@@ -596,13 +623,20 @@ class Simulation final : public StoreListener {
   // Of what was written, not of the empty space behind it.
   void flip_a_bit(SimVfs& disk, Ending& end) {
     const std::vector<std::string> names = disk.names();
-    std::string& bytes = disk.bytes(names[below(names.size())]);
+    const std::string& name = names[below(names.size())];
+    std::string& bytes = disk.bytes(name);
     const size_t used = bytes.find_last_not_of('\0') + 1;
     if (used == 0) return;
     if (bytes.starts_with("PSEG\3")) end.flip_cost = kBlockMessages;
     const uint64_t bit = below(used * 8);
     bytes[bit / 8] = static_cast<char>(bytes[bit / 8] ^ (1 << bit % 8));
     end.flipped = true;
+    if (!end.lost_power) return;
+    // The price of the rule: after the batches that are known to be synced, corruption looks like a torn write.
+    const SyncedBatches known = find_synced_batches(disk);
+    if (name != known.file || bit / 8 < known.end) return;
+    const auto ticket = synced_.find({known.key, known.number});
+    end.written = end.durable = ticket == synced_.end() ? 0 : ticket->second;
   }
 
   bool is_gone() const {
@@ -630,6 +664,7 @@ class Simulation final : public StoreListener {
   std::string fault_;
   std::string reported_mark_;  // at the latest written()
   Ticket written_ = 0, durable_ = 0;
+  std::map<std::pair<uint64_t, uint32_t>, Ticket> synced_;  // by the key of a segment and a batch
   Ending ended_;
   int64_t window_ns_ = 0;
   Ticket last_ticket_ = 0;  // or an earlier one of this life

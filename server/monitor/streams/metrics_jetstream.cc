@@ -336,7 +336,7 @@ void JetStreamReports::write_metrics(MetricWriter& out, const MonitorInput& in,
   out.begin("pipit", "jetstream", "lost_messages",
             "Messages that could not be read since startup, because the disk has damaged them",
             MetricType::counter);
-  out.sample(labels, jetstream_.storage().lost_messages());
+  out.sample(labels, jetstream_.storage().lost_since_start());
 
   write_store(out, in, labels);
 }

@@ -355,15 +355,17 @@ TEST_CASE("a copy leaves out no sequence, as what damage took behind the last co
   CHECK(cut.store->lost(cut.id).value().empty());
 }
 
-TEST_CASE("a last batch that is cut since the machine was started again counts as damaged") {
+TEST_CASE("a last batch that is cut since the machine was started again is a torn write") {
   LongBatch cut(append_many);
   cut.restore((cut.batch / cut.kPage + 2) * cut.kPage, cut.zeros());
   cut.vfs.reboot();
   cut.open();
   cut.settle();
-  CHECK(cut.store->recovery().damaged_tail);
-  CHECK_FALSE(cut.listener.lost_.empty());
-  CHECK(cut.append("s").value().seq > cut.last_seq);
+  CHECK(cut.store->recovery().torn_write);
+  CHECK_FALSE(cut.store->recovery().damaged_tail);
+  CHECK(cut.listener.lost_.empty());
+  const uint64_t whole = cut.messages();
+  CHECK(cut.append("s").value().seq == whole + 1);
 }
 
 TEST_CASE_FIXTURE(StoreFixture,

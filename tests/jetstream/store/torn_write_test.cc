@@ -28,8 +28,9 @@ struct TornWrite : StoreFixture {
         REQUIRE(opened.ok());
         FileStore& recovered = *opened.value();
         const auto& report = recovered.recovery();
-        if (has_old(recovered) && (report.damaged_bodies > 0 || report.damaged_tail))
-          ++torn_and_undone;
+        CHECK_FALSE(report.damaged_tail);
+        CHECK(report.damaged_places + report.damaged_bodies == 0);
+        if (has_old(recovered) && report.torn_write) ++torn_and_undone;
       }
     };
     settle();
@@ -77,11 +78,6 @@ TEST_CASE_FIXTURE(TornWrite, "a torn message leaves the one that it replaces") {
   }
   SUBCASE("several in a row") {
     make({.max_msgs_per_subject = 1});
-    writes = 3;
-  }
-  SUBCASE("several that recovery drops after a hole") {
-    make({.max_msgs_per_subject = 1});
-    message.needs_earlier = true;
     writes = 3;
   }
   REQUIRE(append("key", old_value).ok());
@@ -156,13 +152,12 @@ TEST_CASE_FIXTURE(TornWrite, "a mirror continues at its first torn message") {
   make({.copy = true});
   REQUIRE(append("key", old_value).ok());
   settle();
-  NewMessage message{.subject = "key", .payload = new_value};
+  const NewMessage message{.subject = "key", .payload = new_value};
   SUBCASE("in the segment that defines it") {}
   SUBCASE("after a checkpoint") {
     store.reset();
     open();
   }
-  SUBCASE("with messages that recovery drops after a hole") { message.needs_earlier = true; }
   for (int i = 0; i < 4; ++i) REQUIRE(store->append(id, message).ok());
   cut_pending_writes([&](FileStore& recovered) {
     const StreamState state = recovered.state(id).value();
@@ -215,7 +210,7 @@ TEST_CASE_FIXTURE(TornWrite, "an erased message is no hole, although the mark is
   for (int i = 0; i < 2; ++i) REQUIRE(append("key", old_value).ok());
   REQUIRE(store->remove(id, {1, 1}, /*erase=*/true).ok());
   REQUIRE(store->remove(id, {2, 2}, /*erase=*/false).ok());
-  REQUIRE(store->append(id, {.subject = "key", .payload = new_value, .needs_earlier = true}).ok());
+  REQUIRE(store->append(id, {.subject = "key", .payload = new_value}).ok());
   lose_mark_and_restart();
   CHECK(messages() == 1);
   CHECK(store->read(id, 3).is_found());
