@@ -30,8 +30,7 @@ class LinkAcks(Workload):
         if self.fills:
             self.spawn(self._make_room)
         while self.running(0.03):
-            # The previous release ignores the key.
-            if len(self.sensor.in_flight()) < 10 and not self.edge.node.lives[-1].is_old_release:
+            if len(self.sensor.in_flight()) < 10:
                 self.sensor.publish(f"{self.name}/reading", self.qos)
         self.sensor.await_answers()
 

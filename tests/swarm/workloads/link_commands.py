@@ -31,9 +31,8 @@ class LinkCommands(Workload):
                       metadata={"pipit.mqtt_deliver": "true"}, **config)
 
     def send(self) -> None:
-        # The previous release ignores the key. With the header of a QoS 2 device, each repeat is a defect.
-        if not self.edge.node.lives[-1].is_old_release:
-            self.ledger.store(self.ledger.add(f"{self.name}.door", {"Nmqtt-Pub": "2"}))
+        # With the header of a QoS 2 device, each repeat is a defect.
+        self.ledger.store(self.ledger.add(f"{self.name}.door", {"Nmqtt-Pub": "2"}))
 
     def run(self) -> None:
         while self.running(0.05):
