@@ -16,7 +16,7 @@ from collections.abc import Iterator, Mapping
 from pathlib import Path
 from typing import IO
 
-from tests.support.server_process import ServerProcess, build_folder, check
+from tests.support.server_process import PATIENCE_S, Missing, ServerProcess, build_folder, check
 
 LONGEST_LINGER_US = 5000
 
@@ -61,6 +61,19 @@ class PowerCutServer(ServerProcess):
 
     def is_off(self) -> bool:
         return self.process.poll() is not None
+
+    def await_ready_or_off(self) -> None:
+        """For a start that fail_at() may strike."""
+        try:
+            self.ready()
+        except Missing:
+            self.process.wait(PATIENCE_S)
+
+    def check_store(self, *options: str) -> str:
+        """Runs `pipit check` on the simulated machine, while the server is down. Returns its output if it fails."""
+        done = subprocess.run([self._command[0], "check", "js", *options], cwd=self.folder, env=self._popen["env"],
+                              capture_output=True, text=True, check=False, timeout=PATIENCE_S)
+        return (done.stdout + done.stderr or f"exit status {done.returncode}") if done.returncode else ""
 
     def kill(self) -> None:
         """Only the process ends. What it has not synced may be lost by a later cut()."""

@@ -13,6 +13,7 @@ from tests.swarm.world import World
 LINK_FAULTS = ("link_cut", "link_freeze", "link_slow")
 SLOW_LINK_BYTES_PER_S = 20_000
 DISTURBANCES = (*FAULTS, "slow_sync", "pauses", *INTERRUPTIONS, "upgrade", *LINK_FAULTS)
+CUT_START_SHARE = 0.4  # of the starts after a power cut
 DOWNTIME_BUDGET_S = PATIENCE_S / 6
 
 Event = tuple[float, Callable[[], None]]  # seconds from the start, and what happens then
@@ -118,10 +119,26 @@ class Disturbances:
             node.server.send(signal.SIGHUP)
         else:
             began = time.monotonic()
-            node.end(how)
+            if how == "power_cut":
+                self._cut_power(node)
+            else:
+                node.end(how)
             node.start()
             self._downtime_s += time.monotonic() - began
             self._world.log("=== started", node.name)
+
+    def _cut_power(self, node: Node) -> None:
+        random = self._world.choices.random(f"power cut {node.name} {len(node.lives)}")
+        node.cut_power(random.randint(1, 8))
+        self._check_store(node)
+        if not (node.disk and node.disk.is_failing) and random.random() < CUT_START_SHARE:
+            self._world.log("=== power_cut during the start", node.name)
+            node.cut_power_during_start(random.randint(1, 30))
+            self._check_store(node)
+
+    def _check_store(self, node: Node) -> None:
+        if node.had_only_power_cuts and (report := node.check_store()):
+            self._world.fail("pipit check passes after a power cut", report)
 
     def _fail_disk(self, node: Node, disk: Disk) -> None:
         self._report(disk.fault, node.name)

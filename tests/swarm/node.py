@@ -19,6 +19,7 @@ from tests.swarm.disk import Disk
 
 INTERRUPTIONS = ("stop", "kill", "power_cut", "reload", "lame_duck")
 LAME_DUCK_S = 1.5  # each reactor closes one client per second; a stop then closes the others
+CUT_WAIT_S = 0.3  # for the disk call at which the power is to fail
 STOP_WAIT_S = 2  # how long a stopping server waits for unfinished work
 
 
@@ -109,6 +110,11 @@ class Node:
     def had_disk_fault(self) -> bool:
         return any(life.had_disk_fault for life in self.lives)
 
+    @property
+    def had_only_power_cuts(self) -> bool:
+        """Its power has failed, and its disk has not. Its kills come between two disk calls, so they tear nothing."""
+        return any(life.end == "power_cut" for life in self.lives) and not self.had_disk_fault
+
     def has_logged(self, text: str) -> bool:
         """Searches the logs of all its processes. Call it only in check()."""
         earlier = self.folder / "server.log"
@@ -145,6 +151,24 @@ class Node:
             self.disk.heal()
             self.start()
 
+    def cut_power(self, call: int) -> None:
+        """Cuts the power before that write or sync, counted from now. An idle server loses it soon afterwards."""
+        assert isinstance(self.server, PowerCutServer)
+        self.lives[-1].end = "power_cut"
+        self.server.fail_at(call)
+        with contextlib.suppress(subprocess.TimeoutExpired):
+            self.server.process.wait(CUT_WAIT_S)
+        self.end("power_cut")
+
+    def cut_power_during_start(self, call: int) -> None:
+        assert isinstance(self.server, PowerCutServer)
+        self._begin_life()
+        self.lives[-1].end = "power_cut"
+        self.server.fail_at(call)
+        self.server.launch()
+        self.server.await_ready_or_off()
+        self.end("power_cut")
+
     def end(self, how: str) -> None:
         """Raises if the server has crashed by itself, or a sanitizer has reported an error."""
         if how == "stop":
@@ -171,6 +195,8 @@ class Node:
 
     def check_store(self) -> str:
         """Runs `pipit check` on the stopped server's store. Returns its output if it fails."""
+        if isinstance(self.server, PowerCutServer):
+            return self.server.check_store()
         done = subprocess.run([self._program, "check", self.store], capture_output=True, text=True, check=False,
                               timeout=PATIENCE_S)
         return (done.stdout + done.stderr or f"exit status {done.returncode}") if done.returncode else ""

@@ -11,6 +11,7 @@ from tests.swarm.choices import Choices
 from tests.swarm.connection import retries
 from tests.swarm.disk import choose_fault
 from tests.swarm.disturbances import Disturbances
+from tests.swarm.node import Node
 from tests.swarm.settings import Settings
 from tests.swarm.workload import Workload, discover
 from tests.swarm.world import World
@@ -105,6 +106,15 @@ class Seed:
                 status, _, health[f"/healthz of {node.name}"] = node.server.get("/healthz")
                 if status == 200:
                     break
+            if node.had_only_power_cuts:
+                self._check_no_damage(node)
+
+    def _check_no_damage(self, node: Node) -> None:
+        signs = [text for text in ("damage was found", "corruption destroyed") if node.has_logged(text)]
+        signs += [each["what"] for each in node.server.json("/overviewz")["reasons"] if each["kind"] == "damaged"]
+        signs += [path.name for path in node.store.glob("**/*.damaged")]
+        if signs:
+            self._world.fail("a power cut is not reported as damage", f"{node.name}: {signs}")
 
     def _restart(self) -> None:
         for node in self._world.nodes.values():

@@ -14,6 +14,8 @@ test('torture, schedules over a kill', python,
 if not sanitized
   test('torture, copies and keys across power failures', python, args: [files('copies_power_test.py'), pipit],
     env: torture_env, depends: [disk_journal, power_cut], suite: 'torture', protocol: 'tap', timeout: 200)
+  test('torture, a clean prefix after power failures', python, args: [files('clean_prefix_test.py'), pipit],
+    env: torture_env, depends: [disk_journal, power_cut], suite: 'torture', protocol: 'tap', timeout: 200)
 endif
 
 test('torture, repair and compaction', python, args: [files('store_tools_test.py'), pipit],

@@ -82,7 +82,8 @@ def parts(seed: int) -> dict[str, list[Run]]:
                  *(script("mqtt/kill_test.py", "--power", "--kills", 25, "--seed", each, needs=SIMULATED_DISK)
                    for each in seeds[:scaled(20)])],
         "outbox": [script("leaf/outbox_power_test.py", needs=SIMULATED_DISK, POWER_CUTS=str(scaled(1000))),
-                   script("torture/copies_power_test.py", scaled(200), needs=SIMULATED_DISK)],
+                   script("torture/copies_power_test.py", scaled(200), needs=SIMULATED_DISK),
+                   script("torture/clean_prefix_test.py", scaled(200), needs=SIMULATED_DISK)],
         "pages": [script("rooms/front_bans_test.py", "cluster"),
                   script("monitor/health_test.py", "--page", broker="tests/monitor/pipit_short_minutes"), pages],
         **{f"cluster-{part + 1}": [script("torture/bad_cluster_test.py", scaled(1200), seeds[part])] for part in range(3)},

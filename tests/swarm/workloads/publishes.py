@@ -1,7 +1,7 @@
 """Publishes to a file stream in bursts, with or without message ids, and repeats old ids."""
 
 from tests.swarm.ledger import Ledger
-from tests.swarm.streams import create_stream, read_stream
+from tests.swarm.streams import create_stream, read_stream, stream_state
 from tests.swarm.workload import Workload
 
 
@@ -37,6 +37,9 @@ class Publishes(Workload):
 
     def check(self) -> None:
         self.ledger.check(read_stream(self.client, self.name))
+        if self.node.had_only_power_cuts:
+            state = stream_state(self.client, self.name)
+            self.expect(state["last_seq"] == state["messages"], "a power cut leaves no gap in a synced stream", state)
         denied = [entry for entry in self.ledger.entries.values() for call in entry.calls
                   if call.reply and call.reply.status == b"503" and call.life and not call.life.is_old_release]
         self.expect(not denied, "an existing stream is a responder", denied)
