@@ -191,6 +191,7 @@ class Checker {
     FileWindow& view = bytes.value();
     std::map<StreamId, SequenceSet> good;
     scanned_.clear();
+    has_unreadable_body_ = false;
     PIPIT_TRY(open_index(*segment));
     SegmentScan scan(view, segment->format);
     for (SegmentScan::Found found; (found = scan.next()) != SegmentScan::Found::end;) {
@@ -198,6 +199,7 @@ class Checker {
       const ParsedRecord& parsed = scan.parsed();
       if (parsed.record.kind != RecordKind::message) continue;
       if (!index_) SegmentFiles::add_to_index(scanned_, parsed, scan.offset());
+      has_unreadable_body_ = has_unreadable_body_ || !parsed.body_good;
       if (!parsed.body_good) continue;
       good[parsed.record.stream].insert({parsed.record.seq, parsed.record.seq});
       count(parsed);
@@ -245,8 +247,9 @@ class Checker {
     if (!file) return file.take_error();
     const Bytes found = file.value().at(0, rebuilt.size()), wanted = bytes_of(rebuilt);
     PIPIT_TRY(file.value().status());
-    // A compacted segment is always compared, because its index may hold the only copy of deleted messages' ids.
-    return (!segment.sorted && may_be_earlier_index(found, wanted, segment)) ||
+    // The index of a compacted segment may hold the only copy of deleted messages' ids, and only an erasure outdates it.
+    return ((!segment.sorted || has_unreadable_body_) &&
+            may_be_earlier_index(found, wanted, segment)) ||
            matches_or_is_zero(found, wanted);
   }
 
@@ -406,6 +409,7 @@ class Checker {
   BlockCache cache_{kCacheBytes};
   std::shared_ptr<IndexFile> index_;  // of the segment that is looked at
   LiveParts scanned_;                 // what its records say, if there is no index_
+  bool has_unreadable_body_ = false;  // in that segment
   bool changed_ = false;
 };
 
