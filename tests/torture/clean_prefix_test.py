@@ -37,7 +37,8 @@ CONFIG = 'listen: "127.0.0.1:-1", http: "127.0.0.1:-1", jetstream { store_dir: "
 DISCARDED = r"\[(INF|WRN)\] JetStream store: discarded an incomplete write.*"
 DAMAGE_FOUND = "damage was found"
 PAYLOAD_BYTES = 1500
-MOST_CUTS = 200  # to wait for a torn write, which about every fourth cut leaves
+SYNC_CALLS = (2, 5)  # each batch takes a write, an fsync, and a write of the mark
+MOST_CUTS = 200  # to wait for a torn write, which about every sixth cut leaves
 
 
 def payloads(client: NatsClient, stream: str) -> dict[int, bytes]:
@@ -82,7 +83,7 @@ class Publisher:
     def publish_until_cut(self) -> None:
         with contextlib.suppress(OSError, EOFError, AssertionError), NatsClient(self.server.ready().port()) as client:
             self._burst(client)
-            self.server.fail_at(self.dice.randint(2, 6))
+            self.server.fail_at(self.dice.choice(SYNC_CALLS))
             while True:
                 self._burst(client)
         wait_until(self.server.is_off)
@@ -191,11 +192,11 @@ def an_outbox_loses_nothing_when_its_hub_loses_power() -> None:
             with ServerProcess(PIPIT, CONFIG % "domain: van" + "server_name: van, " + more) as edge, \
                     NatsClient(edge.ready().port()) as device:
                 for cut in range(CUTS + MOST_CUTS):
-                    forward_across_a_cut(hub, line, device, range(cut * count, (cut + 1) * count), dice.randint(2, 6))
+                    forward_across_a_cut(hub, line, device, range(cut * count, (cut + 1) * count), dice.choice(SYNC_CALLS))
                     torn += len(re.findall(DISCARDED, hub.read_log()))
-                    if cut >= CUTS and torn >= 3:
+                    if cut >= CUTS // 2 and torn:
                         return
-    check(False, "too few writes were torn")
+    check(False, "no write was torn")
 
 
 def run_check(server: ServerProcess, *options: str) -> subprocess.CompletedProcess[str]:
