@@ -363,7 +363,8 @@ Result<Receipt> FileStore::append_group(StreamId id, std::span<const NewMessage>
   auto found = stream_of(id);
   if (!found) return found.take_error();
   std::vector<std::string> packed;
-  if (found.value()->settings.compress) {
+  const bool is_trial = !messages.empty() && messages.front().is_trial;
+  if (found.value()->settings.compress && !is_trial) {
     packed.resize(messages.size());
     lock.unlock();  // others need not wait for it
     for (size_t i = 0; i < messages.size(); ++i)
@@ -421,11 +422,16 @@ Result<Receipt> FileStore::append_group(StreamId id, std::span<const NewMessage>
     Record record = record_of(*timers, timers->last_seq + 1, timer, verdict.value().evicts, clock_);
     return put(record, {}, &batch, verdict.value().again, patience);
   };
+  uint64_t last_evicted = 0;
   const auto put_all = [&]() -> Result<uint64_t> {
     for (size_t i = 0; i < messages.size(); ++i) {
       const bool absent = messages[i].absent;
       auto verdict = absent ? Result<Verdict>(Verdict()) : judge(stream, messages[i], patience);
       if (!verdict) return verdict.take_error();
+      last_evicted = std::max(last_evicted, verdict.value().evicts);
+      // Only later messages of the group and max_bytes depend on the changed state.
+      if (is_trial && !group && (stream.settings.discard_new || stream.settings.max_bytes <= 0))
+        return uint64_t{0};
       Record record = record_of(stream, first + i, messages[i], verdict.value().evicts, clock_);
       if (absent) record.kind = RecordKind::skip;
       if (!packed.empty()) use_packed(record, packed[i]);
@@ -444,9 +450,10 @@ Result<Receipt> FileStore::append_group(StreamId id, std::span<const NewMessage>
     return over_limits(stream, ~size_t{0}, patience);
   };
   auto over = put_all();
-  if (!over) {
+  if (!over || is_trial) {
     return_to(mark, batch, stream);
     if (timers_mark) return_to(*timers_mark, batch, *timers);
+    if (over) return Receipt{std::max(last_evicted, over.value())};
     const Errc code = over.error().code;
     if (patience == Patience::wait || (code != Errc::timeout && code != Errc::io))
       return over.take_error();

@@ -142,6 +142,9 @@ struct NewMessage {
   // Only for a FileStore. The timer follows the message in the same write, so both commit or both fail. All timers of
   // a group belong to one stream.
   const Timer* timer = nullptr;
+  // Only for a FileStore, and only the first message of a group decides. The append stores nothing. It returns the error that
+  // it would have, or else in Receipt::seq the highest sequence that the stream's limits would remove; 0: none.
+  bool is_trial = false;
 };
 
 struct StoredMessage {
