@@ -20,6 +20,8 @@
 
 namespace pipit::js {
 
+class DroppedCopies;
+
 // What the server's configuration says of all consumers; 0: no limit.
 struct ConsumerServerLimits {
   int64_t max_ack_pending = 0;
@@ -79,6 +81,10 @@ struct Settings {
   std::function<std::optional<proto::TimeZone>(std::string_view name)> read_time_zone;
   std::shared_ptr<RecoveryCount> recovery = std::make_shared<RecoveryCount>();
   std::shared_ptr<DamageLog> damage = std::make_shared<DamageLog>();  // of all accounts
+  // Of all accounts. Null only if no Host has publish_results().
+  std::shared_ptr<DroppedCopies> dropped_copies;
+  bool serves_mqtt =
+      false;  // so the server loads the stored sessions when their streams have opened
   // [the worker] Why a client may not delete a consumer, because a part of the server depends on that consumer; empty: it
   // may. Null: each consumer may be deleted.
   std::function<std::string(const std::string& account, std::string_view stream,

@@ -5,6 +5,7 @@
 
 #include "jetstream/follow/earlier_copies.h"
 #include "jetstream/follow/mirror.h"
+#include "jetstream/stream/copy_wait.h"
 #include "jetstream/stream/shard.h"
 #include "jetstream/stream/stream.h"
 
@@ -88,6 +89,7 @@ bool Follower::step(const Progress& progress) {
   is_idle_ = false;
   // The store may have taken back the deletions of what was copied. A new beginning has the origin examine all of it again.
   const uint64_t failures = progress.failures();
+  if (wait_ != nullptr && (failures != failures_ || wait_->is_over())) wait_.reset();
   if (std::exchange(failures_, failures) != failures && met_ &&
       met_->config.retention != Retention::limits) {
     met_.reset();
@@ -96,6 +98,7 @@ bool Follower::step(const Progress& progress) {
   }
   if (!started_.load(std::memory_order_relaxed) || stopped_ || !settled(progress.commits()))
     return false;
+  if (wait_ != nullptr) return false;
   // An import writes the positions after the messages, and its streams come one by one.
   if (!begun_ && world_.settings.is_importing()) return false;
   const int64_t now = world_.clock.monotonic_ns();
@@ -149,7 +152,20 @@ bool Follower::step(const Progress& progress) {
     return false;
   }
   if (is_read) set_refusal({});
-  return under_way_ == 0 && (left > 0 || !at_end_);
+  return pace(outcome) && under_way_ == 0 && (left > 0 || !at_end_);
+}
+
+// False: the stream waits for its copies for MQTT sessions, which wake the follower. Since the rest of a batch is read and checked
+// again after each wait, the next batch is little more than the stream has taken.
+bool Follower::pace(const CopyOutcome& outcome) {
+  constexpr size_t kFewMessages = 16;
+  wait_ = outcome.wait;
+  if (wait_ == nullptr || outcome.taken > 0)
+    batch_messages_ = std::clamp(2 * (wait_ == nullptr ? batch_messages_ : outcome.taken),
+                                 kFewMessages, kBatchMessages);
+  if (wait_ == nullptr) return true;
+  wait_->watch(world_.wake);
+  return wait_->is_over();
 }
 
 // `left`: messages that were read and are not copied.
@@ -288,7 +304,7 @@ bool Follower::read(const StreamSetup& origin, Copies& copies) {
   at_end_ = false;
   const auto state = origin.store->committed(origin.id);
   if (!state) return false;
-  const auto listed = origin.store->list(origin.id, filter, from, kBatchMessages);
+  const auto listed = origin.store->list(origin.id, filter, from, batch_messages_);
   if (!listed) {
     if (listed.error().code != Errc::invalid_argument)
       refused(listed.error());  // else the origin went meanwhile
@@ -311,7 +327,7 @@ bool Follower::read(const StreamSetup& origin, Copies& copies) {
     copies.messages.push_back(std::move(message).value());
     adapt(copies.messages.back());
   }
-  at_end_ = done == sequences.size() && done < kBatchMessages;
+  at_end_ = done == sequences.size() && done < batch_messages_;
   // What the filter does not take need not be looked at again.
   if (at_end_ && copies.messages.empty()) next_ = std::max(next_, state.value().last_seq + 1);
   beyond_ = 0;

@@ -144,6 +144,7 @@ class Follower {
   // False: the disk has failed.
   bool read(const StreamSetup& origin, Copies& copies);
   bool deliver(Work& work);
+  bool pace(const CopyOutcome& outcome);
   void refused(const Error& error);
   void set_refusal(const std::string& why);
   void tell(std::optional<ApiError> error);
@@ -169,7 +170,9 @@ class Follower {
   bool at_end_ = false;                         // nothing was left when it was last read
   uint64_t beyond_ = 0;                         // else how much, at most
   int64_t retry_at_ns_ = 0;
-  bool is_idle_ = false;  // the last step found nothing to copy
+  bool is_idle_ = false;                    // the last step found nothing to copy
+  std::shared_ptr<CopyWait> wait_;          // as in the latest CopyOutcome
+  size_t batch_messages_ = kBatchMessages;  // fewer while the stream takes few at a time
 
   mutable std::mutex mutex_;  // of what follows
   FollowReport report_;

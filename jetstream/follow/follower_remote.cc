@@ -54,9 +54,12 @@ bool Follower::hand_over_remote(std::vector<store::StoredMessage>& messages) {
   Work work;
   prepare(work.copies);
   if (messages.empty() && work.copies.skip_to == 0) return false;
-  work.copies.messages = std::move(messages);
-  messages.clear();
+  auto& copies = work.copies.messages;
+  const auto offered = static_cast<ptrdiff_t>(std::min(messages.size(), batch_messages_));
+  copies.assign(std::make_move_iterator(messages.begin()),
+                std::make_move_iterator(messages.begin() + offered));
   if (!deliver(work) || work.outcome.moved) {
+    messages.clear();
     begun_ = false;  // the batch is dropped, so the next step must not acknowledge it
     return false;
   }
@@ -64,17 +67,18 @@ bool Follower::hand_over_remote(std::vector<store::StoredMessage>& messages) {
   taken(outcome);
   ticket_ = outcome.ticket;
   under_way_ = outcome.through;
-  auto& copies = work.copies.messages;
-  const auto rest = copies.begin() + static_cast<ptrdiff_t>(outcome.taken);
+  const auto stored = static_cast<ptrdiff_t>(outcome.taken);
+  const auto rest = copies.begin() + stored;
   if (outcome.taken > 0) copied_ = std::prev(rest)->seq;
-  messages.assign(std::make_move_iterator(rest), std::make_move_iterator(copies.end()));
+  std::move(rest, copies.end(), messages.begin() + stored);
+  messages.erase(messages.begin(), messages.begin() + stored);
   see(messages.size());
   if (outcome.refused) {
     refused(*outcome.refused);
     return false;
   }
   set_refusal({});
-  return under_way_ == 0;
+  return pace(outcome) && under_way_ == 0;
 }
 
 }  // namespace pipit::js

@@ -15,6 +15,14 @@ Followers::Followers(FollowerWorld world) : world_(std::move(world)) {
   world_.wake = [this] { job_.wake(); };
 }
 
+// A follower that waits for copies can be woken until it is destroyed, so the job has to outlive it.
+Followers::~Followers() {
+  stop();
+  awake_.clear();
+  by_origin_.clear();
+  streams_.clear();
+}
+
 void Followers::set(const SetupRef& stream) {
   std::unique_lock lock(mutex_);
   const auto found = streams_.find(stream->name());

@@ -18,7 +18,7 @@ class Followers {
  public:
   // What it refers to outlives it.
   explicit Followers(FollowerWorld world);
-  ~Followers() { stop(); }
+  ~Followers();
 
   // [any thread] The stream as it is from now on. Followers that are new wait for begin(); those
   // that are no longer asked for end, though a batch of theirs may still arrive at the reactor,

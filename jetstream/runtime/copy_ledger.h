@@ -6,6 +6,7 @@
 #include <atomic>
 #include <cstdint>
 #include <functional>
+#include <map>
 #include <memory>
 #include <mutex>
 #include <set>
@@ -24,6 +25,9 @@ struct AcceptedMessage {
   uint64_t seq = 0;
   int64_t ts_ns = 0;
   int64_t expires_ns = 0;  // Unix time, from its Nats-TTL; 0 or INT64_MAX: never
+  uint64_t ticket = 0;     // of its append to a file stream; 0: none, or it has committed
+
+  bool has_expired(int64_t now_ns) const { return expires_ns != 0 && expires_ns <= now_ns; }
 };
 
 // Why sessions are owed a copy. The values are stored, as the subjects of the notes.
@@ -43,6 +47,8 @@ struct OwedMessage {
   bool keeps_qos = false;     // if it has a device's QoS header, that applies
   bool skips_groups = false;  // shared subscriptions are not owed the message
   bool may_be_queued = true;  // its copies may already exist
+  // The stream has stored the message, and no longer has it. Its content is unknown, and its subject may be.
+  bool is_deleted = false;
 };
 
 struct OwedBatch {
@@ -73,8 +79,11 @@ class CopyBacklog {
   std::atomic<uint64_t> last_settled{0};  // the messages up to this note have committed or failed
   std::atomic<uint64_t> last_due{0};      // no later settled note has to be read
   std::atomic<bool> is_closed{false};
-  // [the reader] The notes up to this one need not be read again.
-  uint64_t last_done = 0;
+  // The reader sets these. It raises `done_seq` before `last_done`.
+  std::atomic<uint64_t> last_done{0};  // the notes up to this one need not be read again
+  std::atomic<uint64_t> done_seq{0};   // no message up to this sequence still waits for a copy
+  // [the reader] read() sets it: the value for `done_seq` once all that it has returned is dealt with.
+  uint64_t read_seq = 0;
 };
 using CopyBacklogRef = std::shared_ptr<CopyBacklog>;
 
@@ -101,6 +110,27 @@ class CopyLedger {
     return std::exchange(announced_, {});
   }
 
+  // Whether a mirror or source should wait for the reader, instead of displacing a message that it has yet to copy.
+  bool holds_followers() const { return is_loading || (is_copying && !assumes_interest); }
+  // Until unwatch(), wake_followers() calls `wake`, with a lock held.
+  void watch(const void* key, std::function<void()> wake) {
+    const std::lock_guard lock(mutex_);
+    followers_[key] = std::move(wake);
+  }
+  void unwatch(const void* key) {
+    const std::lock_guard lock(mutex_);
+    followers_.erase(key);
+  }
+  // Call it after raising a `last_done`, and when holds_followers() has become false.
+  void wake_followers() {
+    const std::lock_guard lock(mutex_);
+    for (const auto& [key, wake] : followers_) wake();
+  }
+
+  // True from the opening of the streams until the first attempt to load their stored sessions has ended.
+  std::atomic<bool> is_loading{false};
+  // True while there is a reader, and the store accepts its copies.
+  std::atomic<bool> is_copying{false};
   // True while stored sessions are not loaded, so that any message may match a subscription.
   std::atomic<bool> assumes_interest{false};
   // Unix time of the latest subscription. No note is dated earlier, even if the clock was set back.
@@ -110,6 +140,7 @@ class CopyLedger {
   std::mutex mutex_;
   std::function<void()> wake_;
   std::set<CopyBacklogRef> announced_;
+  std::map<const void*, std::function<void()>> followers_;
 };
 
 }  // namespace pipit::js

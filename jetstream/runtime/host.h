@@ -46,6 +46,8 @@ struct HostMessage {
   // Set when a client's or link's message with a reply subject is delivered while the server stops. If it is a new request, the
   // receiver takes it and does nothing, so that its sender can safely repeat it.
   bool is_late = false;
+  // Set when MQTT's copy of a QoS 2 message is delivered: the bytes that the storage limits ignore. See mqtt::kIgnoredBytesMark.
+  uint64_t ignored_bytes = 0;
 
   size_t size() const { return subject.size() + reply.size() + headers.size() + payload.size(); }
 };

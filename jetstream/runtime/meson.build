@@ -1,1 +1,1 @@
-js_cold += files('worker_pool.cc')
+js_cold += files('dropped_copies.cc', 'worker_pool.cc')

@@ -1,6 +1,7 @@
 // Copies: messages of another stream, handed to the one that mirrors or sources it, a batch at a
 // time, and what became of them. Plain values.
 #pragma once
+#include <memory>
 #include <optional>
 #include <string>
 #include <vector>
@@ -8,6 +9,8 @@
 #include "jetstream/store/store.h"
 
 namespace pipit::js {
+
+class CopyWait;
 
 struct Copies {
   std::vector<store::StoredMessage>
@@ -18,12 +21,13 @@ struct Copies {
 };
 
 struct CopyOutcome {
-  size_t taken = 0;              // from the front; what was there already counts
-  store::Ticket ticket = 0;      // what was taken is stored once this has committed
-  store::Ticket through = 0;     // the same, or that of the removals that it causes
-  uint64_t last_seq = 0;         // of a mirror, now
-  bool moved = false;            // a mirror's last sequence is another one
-  std::optional<Error> refused;  // why the next one was not taken
+  size_t taken = 0;                     // from the front; what was there already counts
+  store::Ticket ticket = 0;             // what was taken is stored once this has committed
+  store::Ticket through = 0;            // the same, or that of the removals that it causes
+  uint64_t last_seq = 0;                // of a mirror, now
+  bool moved = false;                   // a mirror's last sequence is another one
+  std::optional<Error> refused;         // why the next one was not taken
+  std::shared_ptr<CopyWait> wait = {};  // not null: offer the next one when this is over
 };
 
 }  // namespace pipit::js

@@ -6,6 +6,7 @@
 #pragma once
 #include <cstdint>
 #include <memory>
+#include <span>
 #include <string_view>
 #include <utility>
 
@@ -15,6 +16,7 @@
 
 namespace pipit::js {
 
+class CopyWait;
 class Shard;
 class Stream;
 
@@ -30,8 +32,8 @@ class CopyNotes {
   ~CopyNotes();
 
   // [start] Announces the notes of earlier runs. It may block on the disk. $MQTT_sess has to open before the other streams.
-  void open();
-  // The stream is deleted.
+  void open(bool is_restored);
+  // The stream is deleted. Its remaining notes count as dropped copies.
   void close();
 
   // The position of a message: `seq` if that is not 0, and otherwise after the stream's last one and `preceding` others.
@@ -42,12 +44,20 @@ class CopyNotes {
   static bool may_be_needed(const StreamSetup& setup, const Publish& publish, bool is_unrouted) {
     return publish.report != nullptr || (is_unrouted && setup.delivers_to_mqtt);
   }
-  // Call it right before appending the message. After an error, do not append it.
+  // Call it right before appending the message, and after check_discard_new(). After an error, do not append it.
   Result<void> write(Publish& publish, Place place);
+  // Call it when a message with a note was appended. Writes the note again if a store failure has come between the two.
+  void confirm(Publish& publish, uint64_t seq);
   // Call it if the message is not appended after all. Removes its note, if it has one.
-  void retract(const Publish& publish);
+  void retract(Publish& publish);
   // Whether a note was retracted since the last call.
   bool has_retracted() { return std::exchange(has_retracted_, false); }
+
+  // For a mirror or source: how many of these messages it may append together now, from the front, without displacing a message
+  // whose copies are not stored. `wait` is set if that is not all of them, and the reader has work to do.
+  size_t count_admitted(std::span<const Publish* const> messages, std::shared_ptr<CopyWait>& wait);
+  // What a source waits for after it has appended only the admitted messages. Null if their notes need no reading.
+  std::shared_ptr<CopyWait> make_wait();
 
   // Call it after a store failure, which may have rolled back notes or their removal.
   void look_again(Instant at);
@@ -63,11 +73,13 @@ class CopyNotes {
   void end_backlog();
   void plan(Instant at);
   void announce(uint64_t through);
+  void open_sessions(bool is_restored);
 
   Shard& shard_;
   Stream& stream_;
   std::shared_ptr<Backlog> backlog_;  // null until there is a note
   uint64_t last_note_ = 0, last_due_ = 0;
+  uint64_t first_due_seq_ = 0;  // no earlier message waits for the reader
   Instant next_at_;
   bool awaits_commit_ = false, has_retracted_ = false;
 };

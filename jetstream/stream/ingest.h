@@ -49,8 +49,13 @@ struct Publish {
   bool is_synced = false;                             // as in store::NewMessage
   uint64_t last_on_subject =
       0;  // the newest message of its subject; only a stream that republishes looks it up
-  bool has_note = false;        // RollupNotes knows of it
-  uint64_t copy_note = 0;       // its number in CopyNotes; 0: it has none
+  bool has_note = false;  // RollupNotes knows of it
+  struct {
+    uint64_t number = 0;  // 0: it has none
+    uint64_t seq = 0;     // the sequence that the note names
+    store::Ticket ticket = 0;
+  } copy_note;                  // see CopyNotes
+  uint64_t ignored_bytes = 0;   // as in HostMessage
   uint64_t replaces = 0;        // as in store::NewMessage
   bool offers_batches = false;  // the acknowledgement includes kBatchOffer
   bool in_batch = false;        // of one of either kind, whose headers are checked in another order

@@ -17,17 +17,18 @@ struct KeptMessage {
         headers(message.headers),
         payload(message.payload),
         from(message.from),
+        ignored_bytes(message.ignored_bytes),
         by_link(message.by_link),
         literal_inbox(message.literal_inbox),
         report(PublishReport::keep(message.report)) {}
   HostMessage view() const {
-    return {subject, reply,   headers, payload,       {},          from, false,
-            false,   by_link, false,   literal_inbox, report.get()};
+    return {subject, reply,   headers, payload,       {},           from,  false,
+            false,   by_link, false,   literal_inbox, report.get(), false, ignored_bytes};
   }
   size_t size() const { return subject.size() + reply.size() + headers.size() + payload.size(); }
 
   std::string subject, reply, headers, payload;
-  uint64_t from;
+  uint64_t from, ignored_bytes;
   bool by_link, literal_inbox;
   std::shared_ptr<PublishReport> report;
 };

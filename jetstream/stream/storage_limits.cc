@@ -2,9 +2,11 @@
 
 #include <algorithm>
 #include <utility>
+#include <vector>
 
 #include "jetstream/store/memory_room.h"
 #include "jetstream/store/refusals.h"
+#include "protocol/mqtt/queue_name.h"
 
 namespace pipit::js {
 namespace {
@@ -13,14 +15,15 @@ constexpr uint64_t kBesideMessage =
     512;  // a memory stream takes less for a message, besides its rounded size
 constexpr std::string_view kRetainedStream = "$MQTT_rmsgs";
 
-bool server_has_room(const StreamSetup& stream, uint64_t more) {
+bool server_has_room(const StreamSetup& stream, uint64_t more, uint64_t ignored = 0) {
   if (stream.store_limit == nullptr) return true;
-  const auto limit = static_cast<uint64_t>(stream.store_limit->load(std::memory_order_relaxed));
+  const auto limit =
+      static_cast<uint64_t>(stream.store_limit->load(std::memory_order_relaxed)) + ignored;
   return more <= limit && !stream.store->holds_more(limit - more);
 }
 
-bool account_has_room(const StreamSetup& stream, uint64_t more) {
-  return stream.account == nullptr || stream.account->takes(more);
+bool account_has_room(const StreamSetup& stream, uint64_t more, uint64_t ignored = 0) {
+  return stream.account == nullptr || stream.account->takes(more, ignored);
 }
 
 // Returns the most that `bytes` can add to a stream, given its max_bytes.
@@ -34,21 +37,50 @@ uint64_t growth_of(const StreamSetup& stream, uint64_t bytes) {
 
 // The bytes that a stream leaves free for others. An outbox without max_bytes fills whenever its line is down, and retained
 // messages stay for ever. Neither deletes, so each may grow only while it holds less than three times what is free.
+// MQTT's QoS 2 messages leave room for one copy of each.
 uint64_t kept_free_by(const StreamSetup& stream) {
   const StreamConfig& config = stream.config;
   const bool is_outbox =
       config.retention == Retention::workqueue && config.metadata.contains(kOutboxKey);
-  if (config.max_bytes > 0 || !(is_outbox || stream.name() == kRetainedStream)) return 0;
+  const bool awaits_copies = stream.name() == mqtt::kReceivedStream;
+  if (!awaits_copies && (config.max_bytes > 0 || !(is_outbox || stream.name() == kRetainedStream)))
+    return 0;
   const auto state = stream.store->state_now(stream.id);
-  return state ? state.value().bytes / 3 : 0;
+  return state ? state.value().bytes / (awaits_copies ? 1 : 3) : 0;
 }
 
-// True if the message takes the place of one that is at least as large. It may read the disk.
+// True if the message takes the place of one that is at least as large, or of the same QoS 2 message, which gains only the
+// list of its copies. It may read the disk.
 bool replaces_as_much(const StreamSetup& stream, const store::NewMessage& message) {
   if (stream.config.max_msgs_per_subject != 1) return false;
   const auto old = stream.store->last(stream.id, message.subject);
-  return old.is_found() && message.headers.size() + message.payload.size() <=
-                               old.value().headers.size() + old.value().payload.size();
+  if (!old.is_found()) return false;
+  return stream.name() == mqtt::kReceivedStream ||
+         message.headers.size() + message.payload.size() <=
+             old.value().headers.size() + old.value().payload.size();
+}
+
+// False if the stream certainly stays within max_msgs and max_bytes with these messages.
+bool may_exceed_totals(const StreamSetup& stream, std::span<const store::NewMessage> messages) {
+  store::StreamSettings limits;
+  limits.max_msgs = stream.config.max_msgs;
+  limits.max_bytes = stream.config.max_bytes;
+  if (limits.max_msgs <= 0 && limits.max_bytes <= 0) return false;
+  const auto state = stream.store->state_now(stream.id);
+  if (!state) return true;
+  uint64_t bytes = state.value().bytes;
+  for (const store::NewMessage& each : messages)
+    bytes += counted_size(stream, each.subject, each.headers, each.payload);
+  return store::too_many(limits, state.value().messages + messages.size()) ||
+         store::too_large(limits, bytes);
+}
+
+Result<store::Receipt> try_append(const StreamSetup& stream,
+                                  std::span<const store::NewMessage> messages) {
+  if (stream.memory_store != nullptr || messages.empty()) return store::Receipt();
+  std::vector<store::NewMessage> trial(messages.begin(), messages.end());
+  trial.front().is_trial = true;
+  return stream.store->append_all(stream.id, trial);
 }
 
 }  // namespace
@@ -56,15 +88,17 @@ bool replaces_as_much(const StreamSetup& stream, const store::NewMessage& messag
 bool has_room(const StreamSetup& stream) { return server_has_room(stream, 0); }
 
 std::optional<JsErr> find_limit_reached(const StreamSetup& stream,
-                                        std::span<const store::NewMessage> messages) {
+                                        std::span<const store::NewMessage> messages,
+                                        uint64_t ignored_bytes) {
   uint64_t earlier = 0, last = 0;
   for (const store::NewMessage& each : messages)
     if (!each.absent)
       earlier +=
           std::exchange(last, counted_size(stream, each.subject, each.headers, each.payload));
   const auto limit_with = [&](uint64_t more) -> std::optional<JsErr> {
-    if (!server_has_room(stream, more)) return JsErr::insufficient_resources;
-    if (!account_has_room(stream, more + last)) return JsErr::account_resources_exceeded;
+    if (!server_has_room(stream, more, ignored_bytes)) return JsErr::insufficient_resources;
+    if (!account_has_room(stream, more + last, ignored_bytes))
+      return JsErr::account_resources_exceeded;
     return {};
   };
   earlier = growth_of(stream, earlier);
@@ -73,6 +107,21 @@ std::optional<JsErr> find_limit_reached(const StreamSetup& stream,
   if (reached && kept_free > 0 && messages.size() == 1 && replaces_as_much(stream, messages[0]))
     return limit_with(earlier);
   return reached;
+}
+
+Result<void> check_discard_new(const StreamSetup& stream,
+                               std::span<const store::NewMessage> messages) {
+  if (stream.config.discard == Discard::newest &&
+      (stream.config.discard_new_per_subject || may_exceed_totals(stream, messages)))
+    PIPIT_TRY(try_append(stream, messages));
+  return {};
+}
+
+Result<uint64_t> find_last_displaced(const StreamSetup& stream,
+                                     std::span<const store::NewMessage> messages) {
+  if (stream.config.max_msgs_per_subject <= 0 && !may_exceed_totals(stream, messages))
+    return uint64_t{0};
+  return try_append(stream, messages).transform(&store::Receipt::seq);
 }
 
 bool weighs_replaced(const StreamSetup& stream, uint64_t bytes) {

@@ -14,9 +14,18 @@ namespace pipit::js {
 // a full stream evicts only after the append.
 bool has_room(const StreamSetup& stream);
 // Both limits, for messages that are stored together: each one needs room after those before it. Nothing: there is room.
-// For more than one message, hold ServerBatches::storing until they are appended.
+// For more than one message, hold ServerBatches::storing until they are appended. `ignored_bytes` is as in HostMessage.
 std::optional<JsErr> find_limit_reached(const StreamSetup& stream,
-                                        std::span<const store::NewMessage> messages);
+                                        std::span<const store::NewMessage> messages,
+                                        uint64_t ignored_bytes = 0);
+// The error with which a file stream's `discard: new` would reject these messages together. It stores nothing, and may read the
+// disk as their append would.
+Result<void> check_discard_new(const StreamSetup& stream,
+                               std::span<const store::NewMessage> messages);
+// The highest sequence that a file stream's limits would remove for these messages, which may be one of their own; 0: none.
+// It stores nothing, and may read the disk. Rollups do not count.
+Result<uint64_t> find_last_displaced(const StreamSetup& stream,
+                                     std::span<const store::NewMessage> messages);
 // Converts that refusal to a store error.
 inline Error limit_error(JsErr full) {
   return {Errc::exhausted, 0, "JetStream", api_error(full).description};

@@ -55,7 +55,7 @@ bool Stream::open(const RestoredConsumers* restored) {
   }
   direct_.follow(setup_);
   rollup_notes_.open(*setup_);
-  copy_notes_.open();
+  copy_notes_.open(restored != nullptr);
   if (restored != nullptr)
     consumers_.open(*restored);
   else
@@ -157,6 +157,7 @@ void Stream::take(const HostMessage& message, store::Patience patience) {
   publish.payload = message.payload;
   publish.by_link = message.by_link;
   publish.report = message.report;
+  publish.ignored_bytes = message.ignored_bytes;
   publish.ts_ns = shard_.clock().wall_ns();
   if (setup_->store->is_behind()) shard_.host()->hold_back();
   const Settings& settings = shard_.settings();
@@ -269,10 +270,15 @@ Result<store::Receipt> Stream::put(Publish& publish, const Verdict& verdict, uin
   if (outbox_age_ != nullptr) publish.ts_ns = outbox_age_->date_ns(*setup_);
   place = {0, publish.last_on_subject, publish.ts_ns};
   const bool kept = is_kept(verdict, publish.subject);
+  const bool is_noted = CopyNotes::may_be_needed(*setup_, publish, publish.by_stream) && kept;
+  if (is_noted) [[unlikely]] {
+    const store::NewMessage message = new_message(publish);
+    PIPIT_TRY(check_discard_new(*setup_, {&message, 1}));
+  }
   publish.has_note = RollupNotes::is_needed(*setup_, publish, true);
   if (publish.has_note) [[unlikely]]
     PIPIT_TRY(note_rollups(1));
-  if (CopyNotes::may_be_needed(*setup_, publish, publish.by_stream) && kept) [[unlikely]]
+  if (is_noted) [[unlikely]]
     PIPIT_TRY(copy_notes_.write(publish, {}));
   auto appended =
       kept ? setup_->store->append(setup_->id, new_message(publish)) : skip(publish.ts_ns);
@@ -294,7 +300,7 @@ Result<store::Receipt> Stream::put(Publish& publish, const Verdict& verdict, uin
 std::optional<JsErr> Stream::find_full(const Publish& publish) const {
   if (publish.beyond_limits) return {};
   const store::NewMessage message = new_message(publish);
-  return find_limit_reached(*setup_, {&message, 1});
+  return find_limit_reached(*setup_, {&message, 1}, publish.ignored_bytes);
 }
 
 Result<void> Stream::note_rollups(uint64_t count, uint64_t first_seq) {
@@ -340,9 +346,12 @@ bool Stream::roll_up(Publish& publish, store::Receipt& receipt) {
 
 // What comes of a message that was appended.
 bool Stream::follow_up(Publish& publish, store::Receipt& receipt) {
+  if (publish.copy_note.number != 0) [[unlikely]]
+    copy_notes_.confirm(publish, receipt.seq);
   if (publish.report != nullptr) [[unlikely]]
-    publish.report->accept(
-        {setup_->name(), setup_->created_ns, receipt.seq, publish.ts_ns, publish.expires_ns});
+    publish.report->accept({setup_->name(), setup_->created_ns, receipt.seq, publish.ts_ns,
+                            publish.expires_ns,
+                            setup_->memory_store == nullptr ? receipt.ticket : 0});
   const bool is_rolled_up = publish.rollup == Publish::Rollup::none || roll_up(publish, receipt);
   // A dead letter is no marker, whatever headers its job had.
   if (publish.beyond_limits && !(setup_->receives_letters && letter::read(publish.headers)))

@@ -205,9 +205,11 @@ class Stream final : public Receiver, private Schedules::Sink {
   bool take_batch(const Publish& publish);
   void commit(const Publish& last, std::string_view id,
               const std::vector<AtomicBatches::Message>& messages);
-  // Stores all messages or none. `full` is set if the limit of the server or the account refuses them.
+  // Stores all messages or none. `full` is set if the limit of the server or the account refuses them. `write_notes` may be
+  // null. It is called before the append, once no limit refuses them.
   Result<store::Receipt> append_all(std::span<const store::NewMessage> messages,
-                                    std::optional<JsErr>& full);
+                                    std::optional<JsErr>& full,
+                                    const std::function<Result<void>()>& write_notes);
   std::vector<uint64_t> lasts_of(const std::vector<Publish>& batch, uint64_t last_seq);
   void abandoned(std::string_view id, std::string_view reason);
   // stream_fast.cc. `reply` is the publisher's, also where nothing is acknowledged.

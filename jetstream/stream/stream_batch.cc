@@ -43,13 +43,18 @@ void Stream::abandoned(std::string_view id, std::string_view reason) {
 }
 
 Result<store::Receipt> Stream::append_all(std::span<const store::NewMessage> messages,
-                                          std::optional<JsErr>& full) {
+                                          std::optional<JsErr>& full,
+                                          const std::function<Result<void>()>& write_notes) {
   const std::lock_guard lock(shard_.batches().storing);
   // See store_letters().
   if (!setup_->receives_letters ||
       !std::ranges::all_of(messages, &store::NewMessage::beyond_limits))
     full = find_limit_reached(*setup_, messages);
   if (full) return limit_error(*full);
+  if (write_notes) {
+    PIPIT_TRY(check_discard_new(*setup_, messages));
+    PIPIT_TRY(write_notes());
+  }
   return setup_->store->append_all(setup_->id, messages);
 }
 
@@ -86,16 +91,24 @@ void Stream::commit(const Publish& last, std::string_view id,
   std::optional<JsErr> full;
   Result<void> noted =
       std::ranges::any_of(batch, &Publish::has_note) ? note_rollups(batch.size()) : Result<void>();
-  for (Publish& publish : batch) {
-    if (noted && kept && CopyNotes::may_be_needed(*setup_, publish, false))
-      noted = copy_notes_.write(publish, {.preceding = news.size()});
-    news.push_back(new_message(publish));
-  }
+  std::function<Result<void>()> write_notes;
+  for (const Publish& publish : batch) news.push_back(new_message(publish));
+  const auto is_noted = [this](const Publish& each) {
+    return CopyNotes::may_be_needed(*setup_, each, false);
+  };
+  if (std::ranges::any_of(batch, is_noted))
+    write_notes = [&]() -> Result<void> {
+      for (size_t i = 0; i < batch.size(); ++i) {
+        if (is_noted(batch[i])) PIPIT_TRY(copy_notes_.write(batch[i], {.preceding = i}));
+        news[i] = new_message(batch[i]);
+      }
+      return {};
+    };
   const auto appended = !noted ? Result<store::Receipt>(noted.error())
-                        : kept ? append_all(news, full)
+                        : kept ? append_all(news, full, write_notes)
                                : skip(last.ts_ns, batch.size());
   if (!appended)
-    for (const Publish& publish : batch) copy_notes_.retract(publish);
+    for (Publish& publish : batch) copy_notes_.retract(publish);
   if (full) return answers_.refuse(last.reply, api_error(*full));
   if (!appended) {
     if (appended.error().code == Errc::slow_consumer)

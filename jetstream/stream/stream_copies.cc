@@ -2,6 +2,7 @@
 // answered.
 #include <algorithm>
 #include <deque>
+#include <functional>
 #include <optional>
 #include <string>
 #include <utility>
@@ -73,13 +74,21 @@ CopyOutcome Stream::mirror(const Copies& copies) {
       outcome.refused = refusal(verdict);
     else if (const auto full = find_full(publish))
       outcome.refused = limit_error(*full);
+    const bool kept = is_kept(verdict, publish.subject);
+    const bool is_noted = kept && CopyNotes::may_be_needed(*setup_, publish, true);
+    if (is_noted && !outcome.refused) {
+      const Publish* const next = &publish;
+      if (copy_notes_.count_admitted({&next, 1}, outcome.wait) == 0) break;
+      const store::NewMessage stored = new_message(publish);
+      if (const auto fits = check_discard_new(*setup_, {&stored, 1}); !fits) failed(fits.error());
+      if (outcome.moved) break;
+    }
     publish.has_note = !outcome.refused && RollupNotes::is_needed(*setup_, publish, true);
     if (publish.has_note)
       if (const auto noted = note_rollups(1, message.seq); !noted) outcome.refused = noted.error();
     if (outcome.refused) break;
     const StoredPlace place{message.seq, publish.last_on_subject, publish.ts_ns};
-    const bool kept = is_kept(verdict, publish.subject);
-    if (kept && CopyNotes::may_be_needed(*setup_, publish, true))
+    if (is_noted)
       if (const auto noted = copy_notes_.write(publish, {.seq = message.seq}); !noted) {
         outcome.refused = noted.error();
         break;
@@ -117,7 +126,7 @@ CopyOutcome Stream::source(const Copies& copies) {
   size_t through = 0;  // of the batch: in the group, or there already
   BatchSoFar so_far;
   std::optional<bool> full;
-  // A full stream would otherwise write the notes of a whole group at each retry.
+  // A stream that lacks memory would otherwise write the notes of a whole group at each retry.
   const bool was_refused = copy_notes_.has_retracted();
   for (const store::StoredMessage& message : copies.messages) {
     Publish& publish = publishes.emplace_back(publish_of(message, now));
@@ -151,7 +160,18 @@ CopyOutcome Stream::source(const Copies& copies) {
     if (alone) break;
   }
   outcome.taken = through;
+  std::vector<const Publish*> offered;
+  if (setup_->delivers_to_mqtt)
+    for (const Grouped& each : group) offered.push_back(each.publish);
+  const size_t admitted = copy_notes_.count_admitted(offered, outcome.wait);
+  const bool is_split = admitted < offered.size();
+  if (is_split) {
+    outcome.taken = group[admitted].through - 1;
+    outcome.refused.reset();
+    group.resize(admitted);
+  }
   if (!group.empty()) append_group(group, failures, outcome);
+  if (is_split && outcome.wait == nullptr) outcome.wait = copy_notes_.make_wait();
   return outcome;
 }
 
@@ -167,13 +187,10 @@ uint64_t Stream::last_before(const std::vector<Grouped>& group) {
 void Stream::append_group(std::vector<Grouped>& group, uint64_t failures, CopyOutcome& outcome) {
   std::vector<store::NewMessage> messages;
   bool needs_note = false;
-  Result<void> noted;
   for (const Grouped& each : group) {
     each.publish->has_note = RollupNotes::is_needed(*setup_, *each.publish, group.size() == 1);
     needs_note = needs_note || each.publish->has_note;
     if (each.kept) {
-      if (noted && CopyNotes::may_be_needed(*setup_, *each.publish, true))
-        noted = copy_notes_.write(*each.publish, {.preceding = messages.size()});
       messages.push_back(new_message(*each.publish));
       continue;
     }
@@ -181,21 +198,26 @@ void Stream::append_group(std::vector<Grouped>& group, uint64_t failures, CopyOu
     gap.ts_ns = each.publish->ts_ns;
     gap.more_comes = gap.absent = true;
   }
+  std::function<Result<void>()> write_notes;
+  if (setup_->delivers_to_mqtt)
+    write_notes = [&]() -> Result<void> {
+      for (size_t i = 0; i < group.size(); ++i)
+        if (group[i].kept) PIPIT_TRY(copy_notes_.write(*group[i].publish, {.preceding = i}));
+      return {};
+    };
   const auto append = [&]() -> Result<store::Receipt> {
-    if (!noted) return noted.error();
     if (needs_note) PIPIT_TRY(note_rollups(group.size()));
     std::optional<JsErr> full;
-    return std::ranges::any_of(group, &Grouped::kept)
-               ? append_all(messages, full)
-               : skip(group.front().publish->ts_ns, group.size());
-  };
-  const auto retract_from = [&](size_t index) {
-    for (; index < group.size(); ++index) copy_notes_.retract(*group[index].publish);
+    auto receipt = std::ranges::any_of(group, &Grouped::kept)
+                       ? append_all(messages, full, write_notes)
+                       : skip(group.front().publish->ts_ns, group.size());
+    if (!receipt)
+      for (const Grouped& each : group) copy_notes_.retract(*each.publish);
+    return receipt;
   };
   auto appended = append();
   // A limit refuses one of them, somewhere; what is in front of it is welcome.
   while (!appended && appended.error().code == Errc::exhausted && group.size() > 1) {
-    retract_from(group.size() / 2);
     group.resize(group.size() / 2);
     messages.resize(group.size());
     outcome.taken = group.back().through;
@@ -203,7 +225,6 @@ void Stream::append_group(std::vector<Grouped>& group, uint64_t failures, CopyOu
     appended = append();
   }
   if (!appended) {
-    retract_from(0);
     outcome.taken = group.front().through - 1;
     outcome.refused = appended.error();
     return;

@@ -12,6 +12,11 @@ inline constexpr std::string_view kQueueStream = "$MQTT_msgs";
 // If the reply subject of a publish to that stream ends with this suffix, and no consumer wants the message, the stream writes
 // nothing. It acknowledges the message immediately, with sequence 0.
 inline constexpr std::string_view kOnlyIfWanted = "~";
+// Holds the QoS 2 messages that wait for their PUBREL.
+inline constexpr std::string_view kReceivedStream = "$MQTT_qos2in";
+// A message leaves that stream only when its copies are stored, so the stream must not count against them. In the reply subject of
+// such a copy, this mark precedes the stream's size in bytes, which the limits of the server and the account then ignore.
+inline constexpr char kIgnoredBytesMark = '+';
 
 // A name has 15 bytes, which a std::string holds without an allocation. kNameMark distinguishes it from users' names.
 // nats-server and earlier releases have longer names, without the mark.

@@ -1,6 +1,7 @@
 #include "server/jetstream_host/js_host.h"
 
 #include <algorithm>
+#include <charconv>
 #include <functional>
 #include <optional>
 #include <span>
@@ -15,6 +16,7 @@
 #include "protocol/jetstream/acked_copy.h"
 #include "protocol/jetstream/outbox_batch.h"
 #include "protocol/jetstream/outbox_copy.h"
+#include "protocol/mqtt/queue_name.h"
 #include "protocol/to_size.h"
 #include "server/broker/broker.h"
 #include "server/broker/client_lookup.h"
@@ -60,6 +62,13 @@ bool is_renamed_by_import(const StreamImports* imports, const router::SubRef& re
   return proto::header_value(message.headers(), "Nats-Request-Info").has_value();
 }
 
+uint64_t ignored_bytes_in(std::string_view reply) {
+  uint64_t bytes = 0;
+  if (const size_t mark = reply.rfind(mqtt::kIgnoredBytesMark); mark != reply.npos)
+    std::from_chars(reply.data() + mark + 1, reply.data() + reply.size(), bytes);
+  return bytes;
+}
+
 // Changes the message to what `receiver` gets of it. False: it gets nothing.
 bool adapt_for(const js::Receiver& receiver, const router::SubRef& ref,
                const proto::Message& message, js::HostMessage& passed) {
@@ -81,6 +90,8 @@ bool adapt_for(const js::Receiver& receiver, const router::SubRef& ref,
   passed.by_server = (origin_cid & kStoresOwnMessages) != 0 && ref.import == 0 &&
                      passed.subject.starts_with('$') &&
                      !proto::header_value(passed.headers, "Nmqtt-Pub");
+  if ((origin_cid & kClientFlags) == kClientFlags && ref.import == 0 && !message.for_client)
+    passed.ignored_bytes = ignored_bytes_in(passed.reply);
   if (message.skips == proto::Skips::streams && ref.import == 0) return false;
   if (!receiver.is_outbox()) return true;
   if ((origin_cid & kOfHub) != 0) return false;

@@ -37,11 +37,13 @@ struct HealthReason {
     stopped,            // a consumer gets no more messages, because its clients do not acknowledge
     will_miss,          // the stream soon removes messages that a consumer has not delivered
     dead_letters_refused,  // failed jobs cannot leave their stream
+    mqtt_copies_dropped,   // messages of a stream have not reached the queues of MQTT sessions
     // A problem is imminent, or affects only one client:
     disk_full_later,        // the disk will be full within a day
     link_lost_with_outbox,  // as link_lost, but its messages are stored
     outbox_stalled,         // the hub does not accept an outbox's messages
     copy_stalled,           // a mirror or source fails
+    mqtt_notes_dropped,     // as mqtt_copies_dropped, for sessions that are not loaded
     subject_full,           // a subject of this stream refuses messages
     unread,                 // no client reads from a consumer
     slower,                 // a consumer is slower than its stream

@@ -645,6 +645,17 @@ def a_device_that_sleeps():
         check(reason["stream"] == "$MQTT_msgs" and "purge" not in reason["todo"], reason)
 
 
+def copies_for_sessions_that_are_dropped():
+    with ServerProcess(PIPIT, config=CONFIG + 'mqtt { listen: "127.0.0.1:-1" }') as server, NatsClient(server.port()) as client:
+        Device(server.port("MQTT clients"), "valve", clean=False).subscribe("S", qos=1)
+        add_stream(client)
+        api(client, "STREAM.CREATE.COPY", name="COPY", mirror={"name": "S"}, max_bytes=100,
+            metadata={"pipit.mqtt_deliver": "true"})
+        reason = await_reason(server, "mqtt_copies_dropped", "trouble", cause=partial(publish, client, data=b"x" * 200))
+        check(reason["stream"] == "COPY" and "deleted" in reason["more"], reason)
+        await_end(server, "mqtt_copies_dropped")
+
+
 tap([(case.__name__.replace("_", " "), case) for case in (
     consumers_that_do_not_read, consumers_that_are_too_slow, messages_that_are_given_up,
     jobs_that_fail_or_hold_others, held_jobs_that_nobody_reads, full_streams, full_subjects, storage_limits,
@@ -653,5 +664,6 @@ tap([(case.__name__.replace("_", " "), case) for case in (
     configurations_that_are_not_taken, certificates_that_end, a_stream_that_cannot_be_opened, a_full_disk,
     a_disk_with_room_for_small_messages_only, consumers_of_short_streams, failed_logins_of_devices_and_leaf_nodes,
     no_open_files_left_and_no_attempt, a_disk_that_other_files_fill, consumers_that_hold_all_they_may,
-    a_lost_link, an_outbox_that_waits, an_outbox_for_a_bucket, a_device_that_sleeps)],
+    a_lost_link, an_outbox_that_waits, an_outbox_for_a_bucket, a_device_that_sleeps,
+    copies_for_sessions_that_are_dropped)],
     at_once=1 if BROWSER else 4)

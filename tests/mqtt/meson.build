@@ -3,11 +3,12 @@ if get_option('mqtt').allowed()
   mqtt_tests = {'between': 'between MQTT and NATS', 'crowd': 'many clients', 'home': 'devices at home', 'kept': 'sessions', 'kill': 'sessions over kills', 'limits': 'small boxes', 'odd': 'odd packets', 'programs': 'known programs',
                 'corners': 'slow lines, expiry and interrupted saves', 'order': 'order of one client', 'stream_copies': 'messages of streams',
                 'arrivals': 'ways into a stream', 'noted_copies': 'noted messages of streams',
+                'dropped_copies': 'streams with limits, and dropped copies', 'qos2_burst': 'bursts with QoS 2',
                 'changes': 'changes of storage and permissions', 'retained_search': 'long searches for retained messages',
                 'granted': 'rights on every way', 'known': 'settings of known programs', 'model': 'sessions against a model', 'once': 'each copy once', 'queue': 'queues', 'records': 'records', 'restart': 'restarts and deleted streams', 'rights': 'logins and rights'}
   foreach name, what : mqtt_tests
     test('mqtt, ' + what, python, args: [files(name + '_test.py'), pipit], env: python_env,
-      suite: name in ['between', 'changes', 'noted_copies', 'order', 'queue', 'stream_copies'] ? ['mqtt', 'threads'] : 'mqtt', protocol: 'tap', timeout: 200)
+      suite: name in ['between', 'changes', 'dropped_copies', 'noted_copies', 'order', 'queue', 'stream_copies'] ? ['mqtt', 'threads'] : 'mqtt', protocol: 'tap', timeout: 200)
   endforeach
   foreach name : ['between', 'corners', 'crowd', 'home', 'kept', 'limits', 'odd', 'order', 'rights']
     test('mqtt, ' + mqtt_tests[name] + ', by paho', python, args: [files('paho_test.py'), pipit, name], env: python_env,

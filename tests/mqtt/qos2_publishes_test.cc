@@ -153,5 +153,24 @@ TEST_CASE("mqtt qos 2: for version 3 a full store delays PUBREC") {
   CHECK(rig.device.events() == Lines{"PUBREC 7"});
 }
 
+TEST_CASE("mqtt qos 2: messages that wait for room follow their client's PUBREL, in order") {
+  Qos2Rig rig(true, Device::Version::v311);
+  rig.receive(1, "stored");
+  rig.answer(0);
+  rig.receive(2, "refused");
+  rig.answer(1, FakeJetStream::kFull);
+  for (uint16_t packet_id = 3; packet_id < 2 * PendingWrites::kMaxUnits; ++packet_id)
+    rig.receive(packet_id, "later");
+  CHECK(rig.jetstream.requests.size() == 2);
+  CHECK_FALSE(rig.device.pauses().any());
+  rig.release(1);
+  rig.answer(2);
+  rig.answer(3, R"({"success":true})");
+  rig.answer(4);
+  CHECK(rig.device.events() == Lines{"PUBREC 1", "route stored", "PUBCOMP 1", "PUBREC 2"});
+  REQUIRE(rig.jetstream.requests.size() == 7);
+  CHECK(rig.jetstream.requests[5].subject == Records::received_subject("lamp", 3));
+}
+
 }  // namespace
 }  // namespace pipit::mqtt::test

@@ -5,6 +5,7 @@
 """
 
 import base64
+import signal
 import sys
 from concurrent.futures import ThreadPoolExecutor
 from typing import Any
@@ -13,9 +14,9 @@ from tests.mqtt.device import PUBACK, PUBCOMP, PUBREC, Device, Message, packet, 
 from tests.mqtt.home import STORE, Home, payloads, run_cases
 from tests.support.jetstream_client import api, ask_api, await_stream
 from tests.support.nats_client import NatsClient
-from tests.support.server_process import check, equal, wait_until
+from tests.support.server_process import attempts, check, equal, wait_until
 
-UNSPECIFIED, QUOTA_EXCEEDED = 0x80, 0x97
+UNSPECIFIED, BAD_LOGIN, QUOTA_EXCEEDED = 0x80, 0x87, 0x97
 WILL_DELAY, USER_PROPERTY = 0x18, 0x26
 THREADS = "reactors: 3\n"
 CANNOT_BE_REFUSED = ((4, 1), (4, 2), (5, 2))  # version and QoS
@@ -215,6 +216,30 @@ def case_a_hub_sources_the_readings_of_two_edges() -> None:
             wait_until(lambda: not office.request("t.a", b"hub").status)
             equal([stored(first), stored(second)], [[b"a", b"hub"], [b"b"]])
             check("$MQTT.stream" not in str(hub.json("/leafz?subs=1")))
+
+
+def case_the_key_holds_as_soon_as_a_reload_has_added_the_account() -> None:
+    account = "B { jetstream: on, users: [ { user: b, password: b } ] }"
+    login = {"user": "b", "pass": "b"}
+    with Home(top=THREADS + f"accounts {{ A {{ jetstream: on, users: [ {{ user: a, password: a }} ] }}\n{account} }}") as home:
+        with NatsClient(home.port(), **login) as program:
+            for number in range(150):  # these open before the last one
+                api(program, f"STREAM.CREATE.S{number}", name=f"S{number}")
+            api(program, "STREAM.CREATE.T", settings())
+        config = home.config.read_text()
+        for count in range(1, 4):
+            home.config.write_text(config.replace(account, ""))
+            home.restart(signal.SIGTERM)
+            home.ready().config.write_text(config)
+            home.send(signal.SIGHUP)
+            for _ in attempts():
+                sensor = home.device(version=5, user="b", password="b", expect=None)
+                if (code := sensor.connack()[1]) != BAD_LOGIN:
+                    break
+            equal([code, sensor.publish("t/a", "reading", qos=1)], [0, 0])
+            home.wait_log("Reloaded server configuration")
+            with NatsClient(home.port(), **login) as program:
+                equal(api(program, "STREAM.INFO.T")["state"]["messages"], count)
 
 
 def case_invalid_settings_are_refused() -> None:

@@ -14,6 +14,7 @@ from concurrent.futures import ThreadPoolExecutor
 
 from tests.mqtt.device import CONNACK, PUBACK, PUBCOMP, PUBLISH, PUBREC, PUBREL, SUBACK, UNSUBACK, Message, packet, text
 from tests.mqtt.home import STORE, Home, payloads, run_cases
+from tests.support.nats_client import header_block
 from tests.support.server_process import check, equal, wait_until
 from tests.support.slow_disk import SlowDisk
 
@@ -232,6 +233,27 @@ def case_a_failed_fsync_is_retried_for_a_client_that_cannot_be_told():
             if answer == PUBREC:
                 hub.release(7)
             equal(lamp.next().payload, b"x")
+
+
+def case_the_copy_of_a_rolled_back_message_is_retried_only_if_its_publisher_cannot_retry():
+    republished = [(b"Nats-Stream", b"ORDERS"), (b"Nats-Sequence", b"1")]
+    with Gated() as home, home.program() as program:
+        lamp = home.keeper("lamp")
+        lamp.subscribe("x", qos=1)
+        home.api("STREAM.CREATE.X", {"name": "X", "subjects": ["x"]})
+        with home.shut(), home.program() as sender:
+            sender.publish("x", "retried", header_block([(b"Nats-Msg-Id", b"1")]), reply="nobody")
+            sender.publish("x", "republished", header_block(republished))
+            sender.flush()
+            home.stay_silent(lamp)
+            home.disk.set_failing(True)
+        home.wait_log("were rolled back")
+        home.disk.set_failing(False)
+        equal(lamp.next().payload, b"republished")
+        wait_until(lambda: b"error" not in program.request("x", "retried", header_block([(b"Nats-Msg-Id", b"1")])).data)
+        program.request("x", "last")
+        equal(payloads(lamp.take(2)), [b"retried", b"last"])
+        equal(home.json("/varz")["mqtt"]["dropped_messages"], 0)
 
 
 def check_a_failing_disk_confirms_nothing(set_failing, has_streams):

@@ -30,7 +30,8 @@ OF_THE_SERVER = {"cluster": "", "domain": "", "is_meta_leader": "true", "meta_le
 COUNTERS = {"pipit_" + name for name in (
     "clients_dropped_messages", "clients_permission_violations", "clients_unheard_messages", "jetstream_commit_bytes",
     "jetstream_commits", "jetstream_lost_messages", "jetstream_paused_publishers", "jetstream_refused_publishes",
-    "jetstream_sync_seconds", "jetstream_syncs", "jetstream_written_bytes", "jetstream_compaction_bytes")}
+    "jetstream_sync_seconds", "jetstream_syncs", "jetstream_written_bytes", "jetstream_compaction_bytes",
+    "mqtt_dropped_copies")}
 OF_THE_ACCOUNT = {"account": "$G", "account_id": "$G", "account_name": "$G"}
 OF_A_STREAM = {"is_stream_leader": "true", "stream_leader": "edge", "stream_raft_group": ""}
 OF_A_CONSUMER = {"consumer_desc": "", "consumer_leader": "", "is_consumer_leader": "true"}

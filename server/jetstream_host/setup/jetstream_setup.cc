@@ -1,11 +1,13 @@
 #include "server/jetstream_host/setup/jetstream_setup.h"
 
 #include "jetstream/jetstream.h"
+#include "jetstream/runtime/dropped_copies.h"
 #include "jetstream/store/disk_vfs.h"
 #include "jetstream/store/memory_vfs.h"
 
 #include <algorithm>
 #include <cerrno>
+#include <chrono>
 #include <cstdint>
 #include <filesystem>
 #include <functional>
@@ -20,6 +22,7 @@
 #include "server/broker/broker.h"
 #include "server/broker/operator_service.h"
 #include "server/broker/reactor.h"
+#include "server/config/config_listeners.h"
 #include "server/config/config_origins.h"
 #include "server/crypto/identity.h"
 #include "server/crypto/nkey.h"
@@ -106,6 +109,14 @@ js::Settings jetstream_settings(const Broker& broker) {
                                           : LogLevel::info,
                     line);
   };
+  s.dropped_copies = std::make_shared<js::DroppedCopies>(
+      [&broker](const std::string& line) { broker.log.line(LogLevel::warning, line); },
+      [] {
+        return std::chrono::nanoseconds(std::chrono::steady_clock::now().time_since_epoch())
+            .count();
+      });
+  s.serves_mqtt =
+      broker.parts.has(PartId::mqtt) && serves(broker.options, ListenerOptions::Protocol::mqtt);
   s.read_time_zone = system_time_zone;
   s.consumer_guard = [&broker](const auto&... request) {
     return broker.owner == nullptr ? std::string() : broker.owner->guard_consumer(request...);

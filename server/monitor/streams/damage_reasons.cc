@@ -8,6 +8,7 @@
 #include "jetstream/config/damage_log.h"
 #include "jetstream/consumer/rewind.h"
 #include "jetstream/jetstream.h"
+#include "jetstream/runtime/dropped_copies.h"
 #include "protocol/figure_text.h"
 #include "server/broker/broker.h"
 #include "server/monitor/streams/jetstream_reports.h"
@@ -53,6 +54,25 @@ HealthReason reason_of_damage(const js::DamageLog::Entry& damage) {
   return reason;
 }
 
+HealthReason reason_of_dropped_copies(const js::DroppedCopies::Entry& dropped) {
+  using Cause = js::DroppedCopies::Cause;
+  HealthReason reason{dropped.cause == Cause::not_loaded ? HealthReason::Kind::mqtt_notes_dropped
+                                                         : HealthReason::Kind::mqtt_copies_dropped,
+                      "Messages", dropped.account, dropped.stream};
+  if (!dropped.stream.empty()) reason.text += " of " + name_text(dropped.stream);
+  reason.text += " were not queued for MQTT sessions";
+  reason.what = reason.text;
+  reason.text.append(": ").append(dropped.cause_name());
+  reason.more = "Lost since the start: " + dropped.describe(dropped.count) + ".";
+  if (dropped.cause == Cause::deleted)
+    reason.todo = "Resend them if devices need them, and let the stream keep messages longer.";
+  else if (dropped.cause == Cause::not_loaded)
+    reason.todo = "Enable MQTT, or delete the stream $MQTT_sess to discard the sessions.";
+  else
+    reason.todo = "Remove the cause, and resend them if devices need them.";
+  return reason;
+}
+
 constexpr int kOriginUnavailable = 503;
 
 // Empty if the mirror or source works. An origin may be missing or unavailable for a minute, as during a restart.
@@ -89,6 +109,9 @@ void JetStreamReports::add_fault_reasons(int64_t now_ns, std::vector<HealthReaso
   }
   if (const auto fault = jetstream_.storage().erase_fault())
     reasons.push_back(failed_part("Erased messages cannot be overwritten", fault->text));
+
+  for (const auto& dropped : jetstream_.settings().dropped_copies->entries(10 * minute_ns))
+    reasons.push_back(reason_of_dropped_copies(dropped));
 
   size_t left = 16;  // caps the warnings, because one hub outage may stall thousands of mirrors
   std::vector<HealthReason> unavailable;  // listed last, so that offline edges hide no other fault

@@ -11,6 +11,7 @@
 
 #include "jetstream/api/stream_report.h"
 #include "jetstream/jetstream.h"
+#include "jetstream/runtime/dropped_copies.h"
 #include "server/broker/broker.h"
 #include "server/broker/reactor.h"
 #include "server/monitor/metrics.h"
@@ -269,6 +270,21 @@ void write_job_queues(MetricWriter& out, const AllOfJetStream& all) {
   });
 }
 
+void write_dropped_copies(MetricWriter& out, const js::DroppedCopies& dropped,
+                          const std::string& labels) {
+  const std::vector<js::DroppedCopies::Entry> entries = dropped.entries();
+  if (entries.empty()) return;
+  out.begin("pipit", "mqtt", "dropped_copies",
+            "Messages that were not queued for MQTT sessions, by stream and `cause`; absent if "
+            "there are none",
+            MetricType::counter);
+  for (const js::DroppedCopies::Entry& each : entries)
+    out.sample(metric_labels(labels, {{"account", each.account},
+                                      {"stream_name", each.stream},
+                                      {"cause", each.cause_name()}}),
+               each.count);
+}
+
 // Pipit's own metrics for the store, its disk and refused messages.
 void write_store(MetricWriter& out, const MonitorInput& in, const std::string& labels) {
   const auto write = [&](const char* name, const char* help, auto value,
@@ -295,6 +311,7 @@ void write_store(MetricWriter& out, const MonitorInput& in, const std::string& l
     waits += reactor.disk_waits.ended + reactor.disk_waits.waiting;
   count("paused_publishers",
         "Number of times that a publisher was paused until the disk had caught up", waits);
+  write_dropped_copies(out, *in.broker.jetstream->settings().dropped_copies, labels);
   if (in.status.overview == nullptr) return;
   const Overview::Picture& seen = in.status.overview->latest();
   if (seen.store.disk_size == 0) return;  // there is no sample yet

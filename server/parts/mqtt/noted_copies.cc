@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <string>
 
+#include "protocol/jetstream/api_errors.h"
 #include "server/broker/broker.h"
 #include "server/broker/reactor.h"
 #include "server/buffers/budget/limit_sizes.h"
@@ -46,8 +47,8 @@ struct NotedCopies::Batch {
   std::vector<Copy> copies;
   bool may_have_copies = false;  // the queues have yet to be searched for their ids
   size_t storing = 0, window = kCopiesAtOnce;
-  std::string read_fault, fault;        // errors that a retry may overcome
-  std::optional<Result<void>> outcome;  // of the copies that need no retry
+  std::string read_fault, fault;  // errors that a retry may overcome
+  bool is_stalled = false;        // a fault has another cause than a busy store
 };
 
 struct NotedCopies::Removal {
@@ -60,7 +61,14 @@ NotedCopies::NotedCopies(SessionCopier& copier, Reactor& reactor, MqttAccount& r
     : copier_(copier),
       reactor_(reactor),
       realm_(realm),
-      batch_bytes_(reactor.broker().memory, MemoryKind::mqtt, 1024) {}
+      batch_bytes_(reactor.broker().memory, MemoryKind::mqtt, 1024) {
+  set_copying(true);
+}
+
+void NotedCopies::set_copying(bool is_copying) {
+  ledger().is_copying = is_copying && !is_stopping_;
+  ledger().wake_followers();
+}
 
 js::CopyLedger& NotedCopies::ledger() const { return realm_.publish_results().ledger; }
 
@@ -121,7 +129,11 @@ void NotedCopies::advance() {
     end_catch_up();
   }
   if (!on_caught_up_) list_due();
-  if (due_.empty()) return;
+  // The stream whose read has failed may have been deleted since.
+  if (due_.empty()) {
+    report_delay({});
+    return set_copying(true);
+  }
 
   const auto batch = std::make_shared<Batch>();
   batch_ = batch;
@@ -149,7 +161,14 @@ void NotedCopies::address(const std::shared_ptr<Batch>& batch) {
     // The stored subscriptions are older than this note, even if the clock was set back.
     if (message.reason == js::CopyReason::assumed)
       message.noted_ns = std::max(message.noted_ns, last_loaded_ns_);
-    for (Share& share : copier_.targets(message.subject, message.noted_ns)) {
+    std::vector<Share> shares;
+    if (!message.subject.empty())
+      shares = copier_.targets(message.subject, message.noted_ns);
+    else if (realm_.publish_results().may_have_interest())
+      shares.emplace_back();
+    // A deleted message counts once, however many sessions may have wanted it.
+    if (message.is_deleted && !shares.empty()) shares = {Share()};
+    for (Share& share : shares) {
       if (message.skips_groups && !share.hash.empty()) continue;
       batch->copies.push_back({&message, std::move(share)});
       batch->may_have_copies |= message.may_be_queued;
@@ -161,21 +180,27 @@ void NotedCopies::address(const std::shared_ptr<Batch>& batch) {
 
 // The duplicate window of the queues is not enough, because the server may have been down for longer.
 void NotedCopies::skip_queued(const std::shared_ptr<Batch>& batch) {
-  const auto look = [batch](const HasQueuedId& has_id) {
-    for (Batch::Copy& copy : batch->copies)
-      copy.is_done = has_id(copy.message->headers,
-                            id_of_stream_copy(copy.message->original, copy.share.group), 0);
+  const auto look = [batch, groups = realm_.upkeep().seats().groups()](const HasQueuedId& has_id) {
+    for (Batch::Copy& copy : batch->copies) {
+      const js::OwedMessage& message = *copy.message;
+      const auto has_copy = [&](const std::string& group) {
+        return has_id(message.headers, id_of_stream_copy(message.original, group), 0);
+      };
+      copy.is_done = has_copy(copy.share.group) ||
+                     (message.is_deleted && std::ranges::any_of(groups, has_copy));
+    }
   };
   look_at_queued_ids(reactor_.broker(), realm_.account(), look,
                      [batch, then = guarded([this, batch] { finish(batch); })](const auto& fault) {
                        batch->fault = fault;
-                       batch->may_have_copies = !fault.empty();
+                       batch->may_have_copies = batch->is_stalled = !fault.empty();
                        then();
                      });
 }
 
 void NotedCopies::store(const std::shared_ptr<Batch>& batch) {
   batch->fault.clear();
+  batch->is_stalled = false;
   if (batch->may_have_copies) return skip_queued(batch);
   const Done count_down = [batch, home = &reactor_,
                            then = guarded([this, batch] { finish(batch); })] {
@@ -187,18 +212,26 @@ void NotedCopies::store(const std::shared_ptr<Batch>& batch) {
   for (Batch::Copy& copy : batch->copies) {
     if (batch->storing > batch->window || bytes_left <= 0) break;
     const js::OwedMessage& message = *copy.message;
-    copy.is_done = message.original.expires_ns != 0 && message.original.expires_ns <= now_ns;
+    const bool has_expired = message.original.has_expired(now_ns);
+    if (message.is_deleted && !has_expired)
+      count_dropped_copies(reactor_.broker(), realm_.account(), message.original.stream,
+                           js::DroppedCopies::Cause::deleted, 1);
+    copy.is_done = has_expired || message.is_deleted;
     if (copy.is_done) continue;
     bytes_left -= static_cast<int64_t>(memory_of_owed(message));
     const uint8_t qos = message.keeps_qos && qos_in(message.headers) == 2 ? 2 : 1;
     const auto publish = make_stream_copy(message.subject, message.headers, message.payload,
                                           message.original, message.noted_ns, copy.share, qos);
-    publish->done = [batch, &copy, count_down](const Result<void>& result) {
+    publish->done = [batch, &copy, count_down, &broker = reactor_.broker(),
+                     &account = realm_.account()](const Result<void>& result) {
       copy.is_done = result.ok() || !is_retriable(result);
-      if (!copy.is_done)
+      if (!copy.is_done) {
         batch->fault = result.error().text;
-      else if (!batch->outcome || batch->outcome->ok())
-        batch->outcome = result;
+        batch->is_stalled |= js::JsErr{result.error().api_error} != js::JsErr::too_many_requests;
+      } else if (!result.ok()) {
+        count_dropped_copies(broker, account, copy.message->original.stream,
+                             js::DroppedCopies::Cause::not_stored, 1, result.error().text);
+      }
       count_down();
     };
     ++batch->storing;
@@ -209,27 +242,33 @@ void NotedCopies::store(const std::shared_ptr<Batch>& batch) {
 }
 
 void NotedCopies::finish(const std::shared_ptr<Batch>& batch) {
-  if (const auto outcome = std::exchange(batch->outcome, std::nullopt)) copier_.report(*outcome);
+  log_dropped_copies(reactor_.broker());
   std::erase_if(batch->copies, [](const Batch::Copy& copy) { return copy.is_done; });
   // A retry begins with one copy, so that smaller ones do not overtake it in a full store.
   batch->window = batch->fault.empty() ? std::min(2 * batch->window, kCopiesAtOnce) : 1;
   if (!batch->fault.empty()) {
     failed_ = batch;
+    set_copying(!batch->is_stalled);
     report_delay(batch->fault);
     end_catch_up();  // nobody makes room before clients are served
     if (is_stopping_) remove_notes();
     return;
   }
-  if (!batch->copies.empty()) return store(batch);
+  if (!batch->copies.empty()) {
+    set_copying(batch->read_fault.empty());
+    return store(batch);
+  }
   bool has_advanced = false;
   for (const Batch::Range& range : batch->ranges) {
     if (range.after <= range.backlog->last_done) continue;
+    range.backlog->done_seq = range.backlog->read_seq;
     range.backlog->last_done = range.after;
     unremoved_.insert(range.backlog);
     has_advanced = true;
   }
   batch_.reset();
   batch_bytes_.set(0);
+  set_copying(batch->read_fault.empty());
   report_delay(batch->read_fault);
   // Streams take turns, so that one long backlog does not delay the others.
   if (!is_catching_up_ && !due_.empty()) std::rotate(due_.begin(), due_.begin() + 1, due_.end());
@@ -244,6 +283,7 @@ void NotedCopies::report_delay(const std::string& why) {
 }
 
 void NotedCopies::tend() {
+  log_dropped_copies(reactor_.broker());
   if (is_stopping_) {
     // Failed copies get one more attempt, because no start can complete those of unstored messages.
     if (const auto removal = removal_.lock(); removal != nullptr &&
@@ -268,7 +308,8 @@ void NotedCopies::remove_notes() {
   removal->ends_upgrade = old_progress_ns_ != 0 && !is_catching_up_;
   for (const js::CopyBacklogRef& backlog : std::exchange(unremoved_, {})) {
     const uint64_t settled = backlog->last_settled;
-    const uint64_t last = backlog->last_done >= backlog->last_due ? settled : backlog->last_done;
+    const uint64_t last =
+        backlog->last_done >= backlog->last_due ? settled : backlog->last_done.load();
     if (last != 0 && !backlog->is_closed) removal->notes.emplace_back(backlog, last);
   }
   if (removal->notes.empty() && !removal->ends_upgrade && !removal->is_last) return;
@@ -305,6 +346,7 @@ void NotedCopies::finish_removal(const std::shared_ptr<Removal>& removal) {
 
 void NotedCopies::stop(Done done) {
   is_stopping_ = true;
+  set_copying(false);
   on_stopped_ = std::move(done);
   remove_notes();
 }
@@ -314,6 +356,8 @@ void NotedCopies::end_stop() {
 }
 
 void NotedCopies::close() {
+  set_copying(false);
+  log_dropped_copies(reactor_.broker(), /*is_final=*/true);
   report_delay({});
   on_caught_up_ = nullptr;
   end_stop();

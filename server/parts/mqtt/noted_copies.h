@@ -5,7 +5,8 @@
 // - those that a stream with pipit.mqtt_deliver has mirrored, sourced or scheduled.
 //
 // It handles one batch at a time, in the order of each stream, and retries while the store is full or failing. Once a second, it
-// removes the notes whose copies are stored or abandoned.
+// removes the notes whose copies are stored or abandoned. It counts the abandoned ones, and wakes the mirrors and sources that wait
+// for it (jetstream/stream/copy_wait.h).
 //
 // Owned by the SessionCopier, on the first reactor. Do not call it inside a delivery. No callback runs after the copier has closed.
 #pragma once
@@ -63,6 +64,7 @@ class NotedCopies {
   void store(const std::shared_ptr<Batch>& batch);
   void finish(const std::shared_ptr<Batch>& batch);
   void report_delay(const std::string& why);
+  void set_copying(bool is_copying);
   void end_catch_up();
   void remove_notes();
   void finish_removal(const std::shared_ptr<Removal>& removal);

@@ -17,6 +17,7 @@ using proto::CloseReason;
 using proto::mqtt::Packet;
 using proto::mqtt::Reason;
 using proto::mqtt::Version;
+using Stage = ReceivedPublish::Stage;
 
 ReceivedPublishes& Qos2Publishes::received() {
   if (queue_ != nullptr) return queue_->session().make_unfinished().received;
@@ -26,12 +27,13 @@ ReceivedPublishes& Qos2Publishes::received() {
 
 bool Qos2Publishes::is_unpublished(uint16_t packet_id) {
   const auto found = received().find(packet_id);
-  return found != received().end() && !found->second.is_published;
+  return found != received().end() && found->second.stage <= Stage::held;
 }
 
 bool Qos2Publishes::awaits_store() {
   return std::ranges::any_of(received(), [](const auto& each) {
-    return each.second.is_storing || !each.second.is_stored;
+    const Stage stage = each.second.stage;
+    return !each.second.has_pubrec() || stage == Stage::copying || stage == Stage::completing;
   });
 }
 
@@ -40,20 +42,25 @@ bool Qos2Publishes::awaits_store() {
 void Qos2Publishes::receive(uint16_t packet_id, ReceivedPublish&& publish) {
   if (const auto known = received().find(packet_id); known != received().end()) {
     // If the message is still being stored, PUBREC is sent after that write.
-    if (!known->second.is_stored) return;
+    if (!known->second.has_pubrec()) return;
     // A message from an earlier connection must also precede the later ones of this connection.
-    if (!known->second.is_published &&
+    if (known->second.stage == Stage::held &&
         std::ranges::find(unreleased_, packet_id) == unreleased_.end())
       unreleased_.push_back(packet_id);
     return device_.acknowledge(Packet::pubrec, packet_id);
   }
   if (!admit(publish)) return;
-  ReceivedPublish& added = received().emplace(packet_id, std::move(publish)).first->second;
+  const bool is_saved = queue_ != nullptr && queue_->session().expiry_s != 0 &&
+                        device_.mqtt_account().queues().is_kept();
+  // The room that the client's other messages make goes to the oldest waiting message.
+  const bool waits =
+      is_saved && waiting_ != nullptr && !waiting_->packet_ids.empty() && has_others();
+  publish.stage = waits ? Stage::awaits_retry : is_saved ? Stage::saving : Stage::held;
+  publish.arrival = ++arrivals_;
+  received().emplace(packet_id, std::move(publish));
+  if (waits) return wait(packet_id);
   unreleased_.push_back(packet_id);
-  if (queue_ == nullptr || queue_->session().expiry_s == 0 ||
-      !device_.mqtt_account().queues().is_kept())
-    return device_.acknowledge(Packet::pubrec, packet_id);
-  added.is_stored = false;
+  if (!is_saved) return device_.acknowledge(Packet::pubrec, packet_id);
   save_with_session(packet_id, /*pauses=*/true);
 }
 
@@ -63,10 +70,12 @@ void Qos2Publishes::save_with_session(uint16_t packet_id, bool pauses) {
   if (queue_->session().record_hash != 0) return save(packet_id);
   if (pauses) device_.endpoint().pauses().pause(Pause::mqtt_session);
   queue_->save_session([this, packet_id, pauses](const Result<void>& result) {
-    if (result.ok())
+    if (result.ok()) {
       save(packet_id);
-    else
-      on_saved(packet_id, result);
+    } else {
+      received()[packet_id].advance(Stage::awaits_retry);
+      on_saved(packet_id, result, /*is_of_session=*/true);
+    }
     if (pauses) device_.endpoint().pauses().resume(Pause::mqtt_session);
   });
 }
@@ -119,7 +128,7 @@ void Qos2Publishes::save(uint16_t packet_id) {
   const auto answer = device_.while_open(
       [this, packet_id, units = writes_.count_unstored(message)](const Result<void>& result) {
         writes_.count_stored(units, result);
-        on_saved(packet_id, result);
+        on_saved(packet_id, result, /*is_of_session=*/false);
       });
   const auto saved = [open, packet_id, answer, is_v5 = device_.version() == Version::v5,
                       &dropped = device_.mqtt_account().records().dropped()](Result<void> result,
@@ -131,7 +140,7 @@ void Qos2Publishes::save(uint16_t packet_id) {
       dropped.add(publish.held.message.subject, result.error());
       result = {};
     }
-    publish.is_stored = result.ok();
+    publish.advance(result.ok() ? Stage::held : Stage::awaits_retry);
     answer(result);
     open->end_write();
   };
@@ -141,27 +150,89 @@ void Qos2Publishes::save(uint16_t packet_id) {
                                                  packet_id, message, saved);
 }
 
-void Qos2Publishes::on_saved(uint16_t packet_id, const Result<void>& result) {
-  const bool is_v5 = device_.version() == Version::v5;
-  const bool insists = is_v5 ? awaits_stream(device_.api(), result) &&
-                                   !device_.mqtt_account().queues().lacks_streams()
-                             : !result.ok();
-  if (!insists) device_.acknowledge(Packet::pubrec, packet_id, reason_of_write(result));
-  if (insists)
-    device_.api().in_a_second(device_.while_open([this, packet_id] { retry_save(packet_id); }));
-  else if (!result.ok())
-    received().erase(packet_id);
-  // Later messages do not wait for a full store.
-  if (!result.ok()) std::erase(unreleased_, packet_id);
+// `is_of_session`: the session's record has failed, which Records has noted.
+void Qos2Publishes::on_saved(uint16_t packet_id, const Result<void>& result, bool is_of_session) {
+  if (result.ok()) {
+    device_.acknowledge(Packet::pubrec, packet_id);
+    if (stop_waiting(received()[packet_id])) {
+      unreleased_.push_back(packet_id);
+      retry_saves(2);  // there is room again, so the attempts double until one fails
+    }
+  } else {
+    // Later messages do not wait for a full store.
+    std::erase(unreleased_, packet_id);
+    wait(packet_id);
+    waiting_->refusal = result;
+    const bool is_transient = will_get_room(result);
+    if (!is_transient && !is_of_session) device_.mqtt_account().records().note(result);
+    const bool insists =
+        device_.version() != Version::v5 || is_transient ||
+        (awaits_stream(device_.api(), result) && !device_.mqtt_account().queues().lacks_streams());
+    if (!insists) {
+      device_.acknowledge(Packet::pubrec, packet_id, reason_of_write(result));
+      (void)stop_waiting(received()[packet_id]);
+      received().erase(packet_id);
+    }
+  }
   if (std::exchange(awaits_save_, false)) device_.endpoint().pauses().resume(Pause::mqtt_session);
 }
 
-// The first retry may follow at once, and each further one after a second.
-void Qos2Publishes::retry_save(uint16_t packet_id) {
-  if (received()[packet_id].failed_saves++ <= Records::kRetryS)
-    return save_with_session(packet_id, /*pauses=*/false);
-  device_.fail(Reason::quota_exceeded, "a message with QoS 2 could not be stored",
-               CloseReason::kicked);
+// $MQTT_qos2in rejects a burst long before the store is full, to keep room for the copies. That shortens no queue, and is no
+// error for MQTT 5, as long as this client has messages to release, or other clients release theirs.
+bool Qos2Publishes::will_get_room(const Result<void>& result) {
+  if (cause_of(result) != js::Cause::storage_limit) return false;
+  const ReceivedUsage usage = usage_of_received(device_.api());
+  return usage.bytes > 0 && (has_others() || usage.changes != waiting_->earlier_changes);
+}
+
+void Qos2Publishes::wait(uint16_t packet_id) {
+  if (waiting_ == nullptr) {
+    waiting_ = std::make_unique<Waiting>();
+    retry_each_second();
+  }
+  waiting_->packet_ids.emplace(received()[packet_id].arrival, packet_id);
+}
+
+// False: the message was not waiting.
+bool Qos2Publishes::stop_waiting(const ReceivedPublish& publish) {
+  if (waiting_ == nullptr) return false;
+  const auto found = waiting_->packet_ids.find(publish.arrival);
+  if (found == waiting_->packet_ids.end()) return false;
+  if (found == waiting_->packet_ids.begin()) waiting_->seconds = 0;
+  waiting_->packet_ids.erase(found);
+  return true;
+}
+
+// The oldest first.
+void Qos2Publishes::retry_saves(size_t most) {
+  if (waiting_ == nullptr || device_.endpoint().closing()) return;
+  std::vector<uint16_t> due;
+  for (const auto& [arrival, packet_id] : waiting_->packet_ids) {
+    if (due.size() == most) break;
+    if (ReceivedPublish& publish = received()[packet_id]; publish.stage == Stage::awaits_retry) {
+      publish.advance(Stage::saving);
+      due.push_back(packet_id);
+    }
+  }
+  for (const uint16_t packet_id : due)
+    if (!device_.endpoint().closing()) save_with_session(packet_id, /*pauses=*/false);
+}
+
+// The first retry may follow at once. Unless the client's other messages will make room, all waiting ones are tried, because
+// the first may be too large.
+void Qos2Publishes::retry_each_second() {
+  device_.api().in_a_second(device_.while_open([this] {
+    if (waiting_->packet_ids.empty()) return waiting_.reset();
+    if (waiting_->seconds++ > Records::kRetryS) {
+      device_.mqtt_account().records().note(waiting_->refusal);
+      return device_.fail(Reason::quota_exceeded, "a message with QoS 2 could not be stored",
+                          CloseReason::kicked);
+    }
+    waiting_->earlier_changes =
+        std::exchange(waiting_->changes, usage_of_received(device_.api()).changes);
+    retry_saves(has_others() ? 1 : SIZE_MAX);
+    retry_each_second();
+  }));
 }
 
 // ---- From PUBREL to PUBCOMP.
@@ -169,7 +240,7 @@ void Qos2Publishes::retry_save(uint16_t packet_id) {
 bool Qos2Publishes::publish_unreleased() {
   if (unreleased_.empty()) return true;
   Endpoint& client = device_.endpoint();
-  const auto is_stored = [this](uint16_t packet_id) { return received()[packet_id].is_stored; };
+  const auto is_stored = [this](uint16_t packet_id) { return received()[packet_id].has_pubrec(); };
   const bool was_closing = client.closing();
   if (!was_closing && !std::ranges::all_of(unreleased_, is_stored)) {
     awaits_save_ = true;
@@ -185,11 +256,11 @@ void Qos2Publishes::release(uint16_t packet_id) {
   const auto found = received().find(packet_id);
   if (found == received().end()) return device_.acknowledge(Packet::pubcomp, packet_id);
   ReceivedPublish& known = found->second;
-  if (!known.is_stored)
+  if (!known.has_pubrec())
     return device_.fail(Reason::protocol_error, "received PUBREL before PUBREC was sent");
   std::erase(unreleased_, packet_id);
   ++known.answers_due;
-  if (!known.is_storing) store(packet_id);
+  if (known.stage != Stage::copying && known.stage != Stage::completing) store(packet_id);
 }
 
 // The message stays among the received ones until the queues have it and its copy on the disk is deleted. If the server is
@@ -199,22 +270,22 @@ void Qos2Publishes::store(uint16_t packet_id) {
   ReceivedPublish& known = received()[packet_id];
   const bool is_released = known.answers_due > 0;
   Publication routed{known.held.message, known.held.slab, 2, known.retain};
-  if (!std::exchange(known.is_published, true)) {
+  if (known.stage == Stage::held) {
+    known.advance(Stage::routed);
     device_.route(routed, known.shares);
     known.mapped = routed.mapped;
     known.acking_stream = routed.acking_stream;
-    known.is_refused = routed.is_refused;
+    if (routed.is_refused) known.advance(Stage::copied);  // it gets no copies
   }
-  if (known.is_refused && !is_released) return;
-  known.is_storing = true;
+  if (known.stage == Stage::copied && !is_released) return;
+  known.advance(known.stage == Stage::copied ? Stage::completing : Stage::copying);
   routed.mapped = known.mapped;
   routed.acking_stream = known.acking_stream;
-  routed.is_refused = known.is_refused;
   routed.is_retained = known.retain;
   const std::shared_ptr<OpenSession> open = queue_ == nullptr ? nullptr : queue_->open_session();
   if (open != nullptr) open->begin_write();
   std::shared_ptr<StoredPublish> publish;
-  if (!known.is_finished) publish = writes_.to_store(routed, known.shares);
+  if (known.stage == Stage::copying) publish = writes_.to_store(routed, known.shares);
   if (publish == nullptr) publish = std::make_shared<StoredPublish>();
   if (known.is_queued) publish->to_queues = false;
   if (known.is_in_stream) publish->to_stream = false;
@@ -232,8 +303,8 @@ void Qos2Publishes::store(uint16_t packet_id) {
     ReceivedPublishes& all =
         open != nullptr ? open->session().make_unfinished().received : received();
     ReceivedPublish& left = all[packet_id];
-    left.is_storing = false;
-    left.is_finished = left.is_finished || stored.result.ok();
+    left.advance(stored.result.ok() || left.stage == Stage::completing ? Stage::copied
+                                                                       : Stage::routed);
     left.is_queued = !stored.to_queues;
     left.is_in_stream = !stored.to_stream;
     left.shares = stored.shares;
@@ -243,7 +314,10 @@ void Qos2Publishes::store(uint16_t packet_id) {
       complete(packet_id, stored.result);
     else if (is_open && left.answers_due > 0)
       store(packet_id);
-    if (is_released && stored.result.ok()) all.erase(packet_id);
+    if (is_released && stored.result.ok()) {
+      all.erase(packet_id);
+      if (is_open) retry_saves(1);
+    }
     if (open != nullptr) open->end_write();
   };
   JsApiClient& api = device_.api();

@@ -4,12 +4,16 @@
 //   PUBLISH  receive() keeps the message. If the session is stored, PUBREC waits until the message is on the disk, too.
 //   PUBREL   release() routes the message, stores its copies, deletes it from the disk, and sends PUBCOMP.
 //
+// A message that the store rejects waits for another attempt, while reading continues: the PUBREL packets that follow make room.
+//
 // A later message with QoS 0 or 1 must not overtake them, so publish_unreleased() routes them before their PUBREL.
 //
 // The messages are in the Session if there is one, and their writes continue after the connection has closed. Used on the
 // thread of the device's reactor, and not inside a delivery.
 #pragma once
+#include <cstddef>
 #include <cstdint>
+#include <map>
 #include <memory>
 #include <string>
 #include <vector>
@@ -48,8 +52,13 @@ class Qos2Publishes {
   bool fits_max_pending(const ReceivedPublish& publish);
   void save_with_session(uint16_t packet_id, bool pauses);
   void save(uint16_t packet_id);
-  void on_saved(uint16_t packet_id, const Result<void>& result);
-  void retry_save(uint16_t packet_id);
+  void on_saved(uint16_t packet_id, const Result<void>& result, bool is_of_session);
+  void wait(uint16_t packet_id);
+  bool stop_waiting(const ReceivedPublish& publish);
+  bool has_others() { return received().size() > waiting_->packet_ids.size(); }
+  bool will_get_room(const Result<void>& result);
+  void retry_saves(size_t most);
+  void retry_each_second();
   void store(uint16_t packet_id);
   void complete(uint16_t packet_id, const Result<void>& result);
 
@@ -59,6 +68,17 @@ class Qos2Publishes {
   std::unique_ptr<ReceivedPublishes> received_;  // if there is no `queue_`
   // Packet ids of the messages of this connection that are not published yet, the oldest first.
   std::vector<uint16_t> unreleased_;
+  // The messages whose PUBREC waits for another attempt to save them, or for the result of one.
+  struct Waiting {
+    static constexpr uint64_t kUnknown = UINT64_MAX;
+    std::map<uint64_t, uint16_t> packet_ids;  // by ReceivedPublish::arrival
+    int seconds = 0;                          // for which the first one has waited
+    // ReceivedUsage::changes at the latest two timed attempts.
+    uint64_t changes = kUnknown, earlier_changes = kUnknown;
+    Result<void> refusal;  // the latest
+  };
+  std::unique_ptr<Waiting> waiting_;  // not null while retry_each_second() runs
+  uint64_t arrivals_ = 0;
   uint32_t room_ = 0;         // at least this many bytes may be added to received()
   bool awaits_save_ = false;  // reading pauses for publish_unreleased()
 };

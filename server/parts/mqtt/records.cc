@@ -52,6 +52,12 @@ std::string headers_for_stream(const JsApiClient& api, const StoredPublish& publ
   return headers;
 }
 
+// The end of a copy's reply subject: see kIgnoredBytesMark.
+std::string reply_suffix_of(const JsApiClient& api, const StoredPublish& publish) {
+  if (publish.received_seq == 0) return {};
+  return kIgnoredBytesMark + std::to_string(usage_of_received(api).bytes);
+}
+
 Result<void> result_of_acked_copy(const JsApiClient& api, const StoredPublish& publish,
                                   const JsApiClient::Answer* answer) {
   Result<void> result = result_of(answer);
@@ -206,14 +212,11 @@ std::string Records::received_headers(const proto::Message& message, std::string
 void Records::save_received(JsApiClient& api, std::string_view client_id, uint16_t packet_id,
                             const proto::Message& message, JsApiClient::Written done) {
   api.write(received_subject(client_id, packet_id), received_headers(message), message.body(),
-            [this, done = std::move(done)](const Result<void>& result, uint64_t seq) {
-              note(result);
-              done(result, seq);
-            });
+            std::move(done));
 }
 
 void Records::drop_received(JsApiClient& api, uint64_t seq, Done done) {
-  api.call(js::api::delete_message("$MQTT_qos2in", seq), std::move(done));
+  api.call(js::api::delete_message(kReceivedStream, seq), std::move(done));
 }
 
 // The id contains no space, so it cannot collide with an id from id_of_stream_copy().
@@ -331,7 +334,7 @@ void Records::write_queued(JsApiClient& api, const std::shared_ptr<StoredPublish
         [this, &api, publish, &part](const JsApiClient::Answer* answer) {
           part_done(api, publish, part, result_of(answer));
         },
-        is_optional ? kOnlyIfWanted : std::string_view());
+        reply_suffix_of(api, *publish).append(is_optional ? kOnlyIfWanted : ""));
   const Options& options = api.reactor().settings().options;
   queued_(queues_.memory().add(
       std::string_view(subject).substr(kQueueSubjects.size()), headers, message.body(),
@@ -352,20 +355,23 @@ std::string Records::retained_headers(std::string_view subject, const proto::Mes
 
 void Records::write_to_outbox(JsApiClient& api, const std::shared_ptr<StoredPublish>& publish,
                               std::string_view stream) {
-  api.ask(js::outbox_copy_subject(stream, publish->subject), headers_for_stream(api, *publish),
-          publish->held.message.body(), api.patience_ns(),
-          [this, &api, publish](const JsApiClient::Answer* answer) {
-            part_done(api, publish, publish->to_stream, result_of(answer));
-          });
+  api.ask(
+      js::outbox_copy_subject(stream, publish->subject), headers_for_stream(api, *publish),
+      publish->held.message.body(), api.patience_ns(),
+      [this, &api, publish](const JsApiClient::Answer* answer) {
+        part_done(api, publish, publish->to_stream, result_of(answer));
+      },
+      reply_suffix_of(api, *publish));
 }
 
 void Records::write_to_stream(JsApiClient& api, const std::shared_ptr<StoredPublish>& publish) {
-  api.ask(js::acked_copy_subject(publish->acking_stream, publish->subject),
-          headers_for_stream(api, *publish), publish->held.message.body(), api.patience_ns(),
-          [this, &api, publish](const JsApiClient::Answer* answer) {
-            part_done(api, publish, publish->to_stream,
-                      result_of_acked_copy(api, *publish, answer));
-          });
+  api.ask(
+      js::acked_copy_subject(publish->acking_stream, publish->subject),
+      headers_for_stream(api, *publish), publish->held.message.body(), api.patience_ns(),
+      [this, &api, publish](const JsApiClient::Answer* answer) {
+        part_done(api, publish, publish->to_stream, result_of_acked_copy(api, *publish, answer));
+      },
+      reply_suffix_of(api, *publish));
 }
 
 // Writes the topic's current value, because a newer message may have arrived since the previous
@@ -377,10 +383,12 @@ void Records::write_retained(JsApiClient& api, const std::shared_ptr<StoredPubli
   std::string headers = retained_headers(publish->subject, message, now.front()->qos);
   if (!publish->user.empty() && proto::is_header_value(publish->user))
     proto::append_header(headers, kRetainedSource, publish->user);
-  api.ask(std::string(kRetained) + publish->subject, headers, message.body(), api.patience_ns(),
-          [this, &api, publish](const JsApiClient::Answer* answer) {
-            retained_done(api, publish, result_of(answer));
-          });
+  api.ask(
+      std::string(kRetained) + publish->subject, headers, message.body(), api.patience_ns(),
+      [this, &api, publish](const JsApiClient::Answer* answer) {
+        retained_done(api, publish, result_of(answer));
+      },
+      reply_suffix_of(api, *publish));
 }
 
 // A marker replaces the message, in the order of all other writes, and is then deleted by its sequence. A purge would be
@@ -464,6 +472,7 @@ void Records::mark_published(JsApiClient& api, const std::shared_ptr<StoredPubli
 }
 
 bool Records::wants_retry(const JsApiClient& api, const StoredPublish& publish) const {
+  if (publish.gives_up && publish.gives_up()) return false;
   if (publish.is_resent) return true;
   if (!publish.acking_stream.empty() &&
       js::JsErr{publish.result.error().api_error} == js::JsErr::too_many_requests)

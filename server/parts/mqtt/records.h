@@ -57,7 +57,8 @@ struct StoredPublish {
   // The publisher resends until it is acknowledged. So a copy that can never be stored counts as written, and every other
   // error is retried.
   bool is_resent = false;
-  std::function<bool()> gives_up;  // returns true to cancel a retry; may be null
+  // Returns true to cancel a retry. It may be null, and may be called inside a delivery.
+  std::function<bool()> gives_up;
   // Called before each retry that only `acking_stream` needs, possibly inside a delivery. May be null.
   std::function<void()> on_stream_retry;
   // Null: nobody waits. It may be called inside a delivery, or before store() returns.
@@ -135,6 +136,7 @@ class Records {
   // Removes a deletion marker from $MQTT_rmsgs.
   static void drop_marker(JsApiClient& api, uint64_t seq);
 
+  // The caller decides whether to note() a failure.
   void save_received(JsApiClient& api, std::string_view client_id, uint16_t packet_id,
                      const proto::Message& message, JsApiClient::Written done);
   static std::string received_subject(std::string_view client_id, uint16_t packet_id);
@@ -149,13 +151,14 @@ class Records {
   // Runs `task`, now or later, when a queue may forget the messages with QoS 2 that it has sent by now: see Handovers.
   void after_handovers(JsApiClient& api, const std::function<void()>& task);
 
+  // [any thread] Reports the result of a write to was_full().
+  void note(const Result<void>& result);
   // [any thread] Whether a write has found no room since the last call.
   bool was_full() { return was_full_.exchange(false); }
   // [any thread] Whether a message waits for another attempt to store it, other than in a user's stream.
   bool is_retrying() const { return retrying_ > 0; }
 
  private:
-  void note(const Result<void>& result);
   bool may_reach_stream(JsApiClient& api, const StoredPublish& publish);
   // `share`: null for the copy that all other subscriptions have in common.
   void write_queued(JsApiClient& api, const std::shared_ptr<StoredPublish>& publish, Share* share);

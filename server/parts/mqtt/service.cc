@@ -49,7 +49,8 @@ MqttAccount::MqttAccount(Broker& broker, const Account& account, Service& servic
       records_(broker, retained_, queues_,
                broker.memory.new_owner(account.name, "the MQTT messages that wait for the store"),
                [this](MemoryQueues::Overflowing queues) { after_queuing(std::move(queues)); }),
-      upkeep_(broker, account, *this) {}
+      upkeep_(broker, account, *this),
+      storage_(broker, *this, service.first_settings_ns()) {}
 
 void MqttAccount::retire() {
   for (Reactor* const reactor : broker_.reactors)
@@ -168,6 +169,7 @@ void MqttAccount::publish_will(JsApiClient& api, Session& session) {
 Service::Service(Broker& broker, int port)
     : broker_(broker),
       port_(port),
+      first_settings_ns_(broker.settings()->since_wall_ns),
       senders_(broker.reactors.size()),
       searchers_(broker.reactors.size()) {
   Reactor& first = *broker.reactors[0];
@@ -175,9 +177,21 @@ Service::Service(Broker& broker, int port)
 }
 
 bool Service::load_sessions(const Account& account, std::function<void()> done) {
+  const auto results = publish_results_of(broker_, account);
+  const auto end_loading = [results] {
+    results->ledger.is_loading = false;
+    results->ledger.wake_followers();
+  };
   const auto found = has_stored_sessions(broker_, account) ? realm(account) : nullptr;
-  return found != nullptr &&
-         !found->storage().load(*broker_.reactors[0], [done = std::move(done)](bool) { done(); });
+  const auto finish = [end_loading, done = std::move(done)](bool) {
+    end_loading();
+    done();
+  };
+  if (found != nullptr && !found->storage().load(*broker_.reactors[0], finish)) return true;
+  // JetStream has returned before the sessions moved to memory.
+  if (found != nullptr && found->is_loaded()) results->ledger.assumes_interest = false;
+  end_loading();
+  return false;
 }
 
 std::shared_ptr<MqttAccount> Service::realm(const Account& account) {
@@ -227,6 +241,7 @@ void Service::drop_accounts(const std::vector<Account*>& removed) {
 Figures Service::figures() const {
   Figures sum;
   sum.port = port_;
+  sum.dropped = total_of_dropped_copies(broker_);
   const std::lock_guard lock(mutex_);
   for (const auto& [account, realm] : realms_) {
     const Sessions::Counts sessions = realm->sessions().counts();

@@ -98,7 +98,7 @@ class MqttAccount : public std::enable_shared_from_this<MqttAccount> {
   Queues queues_;
   Records records_;
   SessionMaintenance upkeep_;
-  AccountStorage storage_{broker_, *this};
+  AccountStorage storage_;
   PermissionUpdates permission_updates_{*this};
 };
 
@@ -120,6 +120,8 @@ class Service final : public SessionReports {
   // unchanged.
   void drop_accounts(const std::vector<Account*>& removed);
   Senders& senders() { return senders_; }
+  // Settings::since_wall_ns before the first reload.
+  int64_t first_settings_ns() const { return first_settings_ns_; }
   // [that reactor] Its connections whose RetainedSearch waits for a step, the next one first.
   std::vector<Origin>& searchers(size_t reactor) { return searchers_[reactor]; }
   // The server stops. Connections now ignore publishes with QoS 1 and 2, which their clients repeat after reconnecting.
@@ -137,6 +139,7 @@ class Service final : public SessionReports {
  private:
   Broker& broker_;
   const int port_;
+  const int64_t first_settings_ns_;
   std::atomic<bool> refuses_publishes_{false};
   Senders senders_;
   Origin listener_;  // the RetainedListener; used on the first reactor

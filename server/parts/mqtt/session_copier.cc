@@ -32,10 +32,9 @@ bool is_republished(const proto::Message& message) {
 
 // Sessions get a rejected message unless its sender retries it. A stream never retries a republish. A device does not learn what a stream
 // answers, and an outbox stores only for the hub, so their messages are retried only if they have an id.
-bool is_withheld(const PendingCopies::Copy& copy) {
+bool is_withheld(const PendingCopies::Copy& copy, js::PublishResult::Kind kind) {
   using enum js::PublishResult::Kind;
-  if (copy.result == nullptr) return false;
-  if (copy.result->kind != rejected) return copy.result->kind == duplicate;
+  if (kind != rejected) return kind == duplicate;
   if (is_republished(copy.held.message)) return false;
   return !(copy.by_device || copy.result->by_outbox) ||
          proto::header_value(copy.held.message.headers(), "Nats-Msg-Id").has_value();
@@ -239,18 +238,27 @@ void SessionCopier::flush() {
 void SessionCopier::store(PendingCopies::Copy& ready) {
   const proto::Message& message = ready.held.message;
   const size_t bytes = memory_of_copy(message);
-  if (is_withheld(ready)) {
+  // A stream accepts a message before its commit. If the store rolls it back, its publisher gets an error after all.
+  js::AcceptedMessage original;
+  std::function<bool()> is_revoked;
+  if (ready.is_in_stream) {
+    original = ready.result->accepted;
+    if (original.ticket != 0 && is_withheld(ready, js::PublishResult::Kind::rejected))
+      is_revoked = [&broker = broker_, original] { return was_rolled_back(broker, original); };
+  }
+  if (ready.is_in_stream &&
+      (is_withheld(ready, ready.result->kind) || (is_revoked && is_revoked()))) {
     copying_bytes_.remove(bytes);
     return copies_.end(ready.write);
   }
   std::shared_ptr<StoredPublish> copy;
   if (ready.is_in_stream) {
-    js::AcceptedMessage original = ready.result->accepted;
     if (original.seq == 0 && is_republished(message))
       original.expires_ns = expiry_of_republished(message.headers());
     copy = make_stream_copy(message.subject, message.headers(), message.body(), original, 0,
                             std::move(ready.share), ready.qos);
     copy->insists = true;
+    copy->gives_up = is_revoked;
   } else {
     copy = std::make_shared<StoredPublish>();
     copy->subject = message.subject;
@@ -263,10 +271,17 @@ void SessionCopier::store(PendingCopies::Copy& ready) {
   }
   copy->from = ready.sender;
   storing_bytes_ += bytes;
-  copy->done = [home = &reactor_, self = origin(), number = ready.write,
-                bytes](const Result<void>& result) {
-    if (Endpoint* const found = home->find(self))
-      static_cast<SessionCopier*>(found)->end_copy(number, bytes, result);
+  if (original.ticket == 0) unnoted_[ready.write] = {copy, original.stream};
+  copy->done = [this, home = &reactor_, self = origin(), number = ready.write, bytes, is_revoked,
+                original](const Result<void>& result) {
+    if (home->find(self) == nullptr) return;
+    end_copy(number, bytes);
+    if (result.ok() || closing_ || (is_revoked && is_revoked()) ||
+        original.has_expired(net::Loop::unix_ns()))
+      return;
+    count_dropped_copies(broker_, account(), original.stream, js::DroppedCopies::Cause::not_stored,
+                         1, result.error().text);
+    log_dropped_copies(broker_);
   };
   realm_.records().store(realm_.api(reactor_), copy);
 }
@@ -290,37 +305,30 @@ std::vector<Share> SessionCopier::targets(std::string_view subject, int64_t note
   return shares;
 }
 
-std::string SessionCopier::failure_name() const {
-  return "Messages for MQTT sessions of account " + account().name + " are lost";
-}
-
 // After the close, nobody calls change() any more.
 void SessionCopier::withdraw() {
   close(proto::CloseReason::client_closed);
-  if (loses_copies_) broker_.incidents.set_failure(failure_name(), {});
   seats_.clear();
   const std::lock_guard lock(mutex_);
   for (const auto& [pattern, count] : std::exchange(wanted_by_, {}))
     account().interest.remove(pattern, {}, {slot_, 0, heard_since_, reactor_.index()});
 }
 
-void SessionCopier::end_copy(uint64_t number, size_t bytes, const Result<void>& result) {
+void SessionCopier::end_copy(uint64_t number, size_t bytes) {
+  unnoted_.erase(number);
   copies_.end(number);
   storing_bytes_ -= bytes;
   copying_bytes_.remove(bytes);
-  report(result);
-}
-
-void SessionCopier::report(const Result<void>& result) {
-  if (loses_copies_ || !result.ok())
-    broker_.incidents.set_failure(failure_name(), result.error().text);
-  if (std::exchange(loses_copies_, !result.ok()) || result.ok()) return;
-  broker_.log.line(LogLevel::warning, "MQTT: messages for sessions of account " + account().name +
-                                          " are lost: " + result.error().text);
 }
 
 void SessionCopier::on_close() {
   collected_.clear();
+  // A copy whose first attempt has no answer yet is usually stored.
+  for (const auto& [number, unnoted] : std::exchange(unnoted_, {}))
+    if (const auto copy = unnoted.copy.lock();
+        copy != nullptr && copy->attempts > (copy->result.error().code == Errc::timeout ? 1 : 0))
+      count_dropped_copies(broker_, account(), unnoted.stream, js::DroppedCopies::Cause::not_stored,
+                           1, "the server has stopped, or the account was removed, before a retry");
   closed_();
   noted_.close();
   js::PublishResults& results = realm_.publish_results();

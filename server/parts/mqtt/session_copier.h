@@ -15,6 +15,7 @@
 #include <cstdint>
 #include <functional>
 #include <map>
+#include <memory>
 #include <mutex>
 #include <string>
 #include <string_view>
@@ -32,6 +33,7 @@
 namespace pipit::mqtt {
 
 class MqttAccount;
+struct StoredPublish;
 
 class SessionCopier final : public InternalEndpoint {
  public:
@@ -55,8 +57,6 @@ class SessionCopier final : public InternalEndpoint {
   NotedCopies& noted() { return noted_; }
   // [the reactor] One entry for each copy of a message that was noted at this Unix time, as in PendingCopies::Copy::share.
   std::vector<Share> targets(std::string_view subject, int64_t noted_ns);
-  // [the reactor] Updates the log and the server's health with the final result of a copy.
-  void report(const Result<void>& result);
 
   // Endpoint
   bool has_bare_entries() const override { return true; }
@@ -69,8 +69,7 @@ class SessionCopier final : public InternalEndpoint {
   void on_close() override;
   void store(PendingCopies::Copy& ready);
   void take_retained(const proto::Message& message);
-  std::string failure_name() const;
-  void end_copy(uint64_t number, size_t bytes, const Result<void>& result);
+  void end_copy(uint64_t number, size_t bytes);
   void add(const std::string& pattern);
   void remove(const QueueFilter& wish, const std::string& hash);
   void announce_later(const std::string& pattern);
@@ -91,7 +90,12 @@ class SessionCopier final : public InternalEndpoint {
   // While the store is full, copies wait in memory for another attempt. Beyond 16 MiB, or without room, they get only one.
   uint64_t storing_bytes_ = 0;
   MemoryCharge copying_bytes_;  // these bytes, and those of `pending_`
-  bool loses_copies_ = false;   // the latest copy could not be stored
+  // The copies in progress that no start can complete, by their numbers in `copies_`.
+  struct Unnoted {
+    std::weak_ptr<const StoredPublish> copy;
+    std::string stream;
+  };
+  std::map<uint64_t, Unnoted> unnoted_;
   NotedCopies noted_{*this, reactor_, realm_};
 };
 

@@ -172,6 +172,14 @@ bool SharedSubscriptions::is_seat(router::SubRef member) const {
   return member == owner_;
 }
 
+std::vector<std::string> SharedSubscriptions::groups() {
+  std::vector<std::string> names;
+  const std::lock_guard lock(mutex_);
+  for (const auto& [seat, member] : members_)
+    if (names.empty() || names.back() != std::get<0>(seat)) names.push_back(std::get<0>(seat));
+  return names;
+}
+
 bool SharedSubscriptions::has_group(const std::string& name) const {
   const auto first = members_.lower_bound({name, {}, {}});
   return first != members_.end() && std::get<0>(first->first) == name;

@@ -63,6 +63,9 @@ class SharedSubscriptions {
   void be_present(const Session& session, const Origin* device);
   bool empty() const { return is_empty_.load(std::memory_order_acquire); }
 
+  // The names of the groups that have a seat.
+  std::vector<std::string> groups();
+
   // The session whose queue gets a message that has reached this seat. Its hash is empty if the seat does not take it.
   Share taker(uint32_t number, std::string_view subject);
   // The same for a message that was noted at this Unix time. It chooses the first seat from `drawn` on that is not newer.

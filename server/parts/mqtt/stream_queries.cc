@@ -151,9 +151,36 @@ bool exceeds_max_bytes(const JsApiClient& api, std::string_view stream, std::str
 
 // The names distinguish edges whose stores were cloned from one image.
 std::string scope_of_received(const Broker& broker, const Account& account) {
-  const js::SetupRef setup = setup_of(broker, account, "$MQTT_qos2in");
+  const js::SetupRef setup = setup_of(broker, account, kReceivedStream);
   return proto::short_hash(broker.options.server_name + " " + broker.options.jetstream.domain +
                            " " + std::to_string(setup == nullptr ? 0 : setup->life_ns()));
+}
+
+ReceivedUsage usage_of_received(const JsApiClient& api) {
+  const js::SetupRef setup = setup_of(api.reactor().broker(), api.account(), kReceivedStream);
+  if (setup == nullptr) return {};
+  const js::store::StreamState state = setup->store->state_now(setup->id).value_or({});
+  return {state.bytes, state.last_seq + (state.last_seq - state.messages)};
+}
+
+bool was_rolled_back(const Broker& broker, const js::AcceptedMessage& message) {
+  return broker.jetstream != nullptr &&
+         broker.jetstream->storage().commits().outcome(message.ticket, js::AckWhen::written) ==
+             js::CommitOutcome::failed;
+}
+
+void count_dropped_copies(const Broker& broker, const Account& account, std::string_view stream,
+                          js::DroppedCopies::Cause cause, uint64_t count, std::string_view error) {
+  if (broker.jetstream != nullptr)
+    broker.jetstream->settings().dropped_copies->add(account.name, stream, cause, count, error);
+}
+
+void log_dropped_copies(const Broker& broker, bool is_final) {
+  if (broker.jetstream != nullptr) broker.jetstream->settings().dropped_copies->log(is_final);
+}
+
+uint64_t total_of_dropped_copies(const Broker& broker) {
+  return broker.jetstream == nullptr ? 0 : broker.jetstream->settings().dropped_copies->total();
 }
 
 void look_at_queued_ids(const Broker& broker, const Account& account,
@@ -276,6 +303,12 @@ bool exceeds_max_bytes(const JsApiClient&, std::string_view, std::string_view, s
   return false;
 }
 std::string scope_of_received(const Broker&, const Account&) { return {}; }
+ReceivedUsage usage_of_received(const JsApiClient&) { return {}; }
+bool was_rolled_back(const Broker&, const js::AcceptedMessage&) { return false; }
+void count_dropped_copies(const Broker&, const Account&, std::string_view, js::DroppedCopies::Cause,
+                          uint64_t, std::string_view) {}
+void log_dropped_copies(const Broker&, bool) {}
+uint64_t total_of_dropped_copies(const Broker&) { return 0; }
 void look_at_queued_ids(const Broker&, const Account&, std::function<void(const HasQueuedId&)>,
                         std::function<void(const std::string&)>) {}
 std::string fault_of_queues(const Broker&, const Account&) { return {}; }

@@ -12,6 +12,7 @@
 #include <string_view>
 #include <vector>
 
+#include "jetstream/runtime/dropped_copies.h"
 #include "jetstream/runtime/publish_results.h"
 #include "pipit/result.h"
 #include "protocol/message.h"
@@ -51,6 +52,22 @@ bool exceeds_max_bytes(const JsApiClient& api, std::string_view stream, std::str
                        std::string_view headers, std::string_view payload);
 // [any thread] An id of the account's $MQTT_qos2in that differs between accounts and servers, and is stable across restarts.
 std::string scope_of_received(const Broker& broker, const Account& account);
+
+struct ReceivedUsage {
+  uint64_t bytes = 0;
+  uint64_t changes = 0;  // rises when a record is stored or deleted
+};
+// Of $MQTT_qos2in, including uncommitted writes.
+ReceivedUsage usage_of_received(const JsApiClient& api);
+// Whether the store has rolled back the message. A message whose fsync alone has failed may still be in its stream, and does not count.
+bool was_rolled_back(const Broker& broker, const js::AcceptedMessage& message);
+
+// [any thread] These call the server's js::DroppedCopies.
+void count_dropped_copies(const Broker& broker, const Account& account, std::string_view stream,
+                          js::DroppedCopies::Cause cause, uint64_t count,
+                          std::string_view error = {});
+void log_dropped_copies(const Broker& broker, bool is_final = false);
+uint64_t total_of_dropped_copies(const Broker& broker);
 
 // Whether $MQTT_msgs, an outbox or a stream with `pipit.mqtt_ack` has stored a message with this id at or after `since_unix_ns`.
 // The store remembers only the latest ids of deleted messages. `headers` identify the sender.

@@ -32,7 +32,10 @@ bool AccountStorage::load(Reactor& reactor, std::function<void(bool is_ready)> r
   // On the first reactor, so that SessionMaintenance has begun by then.
   broker_.reactors[0]->mailbox().post([this, owner = realm_.shared_from_this()] {
     // JetStream may still be opening the account's streams, after a change or the first login of an operator's account.
-    if (PIPIT_JETSTREAM && (state_ != Loaded::failed || broker_.options.operators.enabled()))
+    // A client that was served before then would get acknowledgements that cover no stream.
+    const bool may_be_opening = state_ != Loaded::failed || broker_.options.operators.enabled() ||
+                                broker_.settings()->since_wall_ns != first_settings_ns_;
+    if (PIPIT_JETSTREAM && may_be_opening)
       return await_jetstream_accounts(broker_, [this, owner] { begin(); });
     begin();
   });

@@ -15,7 +15,9 @@ namespace pipit::mqtt {
 
 class AccountStorage {
  public:
-  AccountStorage(Broker& broker, MqttAccount& realm) : broker_(broker), realm_(realm) {}
+  // `first_settings_ns` is as in Service.
+  AccountStorage(Broker& broker, MqttAccount& realm, int64_t first_settings_ns)
+      : broker_(broker), realm_(realm), first_settings_ns_(first_settings_ns) {}
 
   // [any thread] True: clients can be served. Otherwise `ready` is called on `reactor`, with false if they cannot. A load
   // that has failed is tried again for the next client.
@@ -48,6 +50,7 @@ class AccountStorage {
 
   Broker& broker_;
   MqttAccount& realm_;
+  const int64_t first_settings_ns_;
   // Used on the first reactor:
   MemoryState memory_;
   std::string fault_;  // the error of the last attempt

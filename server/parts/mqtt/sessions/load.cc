@@ -41,7 +41,7 @@ struct StreamSettings {
 };
 constexpr StreamSettings kStreams[] = {{kSessionStream, "$MQTT.sess.>", false, true},
                                        {"$MQTT_rmsgs", "$MQTT.rmsgs.>", false, true},
-                                       {"$MQTT_qos2in", "$MQTT.qos2.in.>", false, true},
+                                       {kReceivedStream, "$MQTT.qos2.in.>", false, true},
                                        {kQueueStream, "$MQTT.msgs.>", true, false}};
 constexpr size_t kSessions = 0, kReceivedMessages = 2, kReadAtStart = 3;
 
@@ -249,7 +249,7 @@ class Loader : public std::enable_shared_from_this<Loader> {
       else if (name == Records::kStreamCopy)
         received.is_in_stream = true;
       else if (name == Records::kAllCopies)
-        received.is_published = received.is_finished = true;
+        received.stage = ReceivedPublish::Stage::copied;
       else
         received.shares.push_back({std::string(name), {}, false});
     }
@@ -364,7 +364,7 @@ class Loader : public std::enable_shared_from_this<Loader> {
     if (received.is_in_stream) names.append(names.empty() ? "" : " ").append(Records::kStreamCopy);
     for (const Share& share : received.shares)
       names.append(names.empty() ? "" : " ").append(share.group);
-    if (received.is_finished) names = Records::kAllCopies;
+    if (received.stage == ReceivedPublish::Stage::copied) names = Records::kAllCopies;
     const proto::Message& message = received.held.message;
     ++saving_;
     api_.write(subject, Records::received_headers(message, names), message.body(),

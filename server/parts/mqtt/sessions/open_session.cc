@@ -330,7 +330,7 @@ void OpenSession::give_back() {
   std::shared_ptr<Session> session = std::move(session_);
   if (Unfinished* const rest = session->unfinished.get()) {
     // The client has no PUBREC for these, and sends them again.
-    std::erase_if(rest->received, [](const auto& each) { return !each.second.is_stored; });
+    std::erase_if(rest->received, [](const auto& each) { return !each.second.has_pubrec(); });
     for (auto& [packet_id, publish] : rest->received) {
       publish.answers_due = 0;
       publish.held = own_copy(publish.held.message);

@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <utility>
 
+#include "pipit/result.h"
 #include "protocol/subject.h"
 #include "server/parts/mqtt/own_copy.h"
 
@@ -12,6 +13,30 @@ namespace {
 constexpr size_t kNodeBytes = 48;  // of a map
 
 }  // namespace
+
+void ReceivedPublish::advance(Stage next) {
+  [[maybe_unused]] const auto may_follow = [this, next] {
+    switch (stage) {
+      case Stage::saving:
+        return next == Stage::held || next == Stage::awaits_retry;
+      case Stage::awaits_retry:
+        return next == Stage::saving;
+      case Stage::held:
+        return next == Stage::routed;
+      case Stage::routed:
+        return next == Stage::copying || next == Stage::copied;
+      case Stage::copying:
+        return next == Stage::routed || next == Stage::copied;
+      case Stage::copied:
+        return next == Stage::completing;
+      case Stage::completing:
+        return next == Stage::copied;
+    }
+    return false;
+  };
+  PIPIT_ASSERT(may_follow());
+  stage = next;
+}
 
 size_t ReceivedPublish::weight() const {
   return sizeof(*this) + kNodeBytes + weight_of(held.message);

@@ -125,23 +125,34 @@ struct Share {
 // A message that was received with QoS 2. It is published when the client sends PUBREL for it, or before that if a later
 // message of the client would overtake it.
 struct ReceivedPublish {
+  enum class Stage : uint8_t {
+    saving,        // PUBREC waits for the write of its record
+    awaits_retry,  // PUBREC waits for another attempt to write it
+    held,          // PUBREC was sent, and the message is not routed yet
+    routed,        // some copies may be missing, and none is being written
+    copying,       // its copies are being written; after PUBREL, its record is then deleted
+    copied,        // no copy is missing, so only PUBREL is
+    completing,    // no copy is missing, and its record is being deleted
+  };
+
   HeldMessage held;
   bool retain = false;
-  bool is_stored = true;      // if false, PUBREC waits for the write
-  bool is_published = false;  // it was routed, but may not be in the queues yet
-  bool is_storing = false;    // its copies are being written
-  bool is_finished = false;   // all copies are written, and only PUBREL is missing
-  bool is_refused = false;    // permissions have prevented its routing
+  Stage stage =
+      Stage::held;  // once the message is among the ReceivedPublishes, only advance() changes it
+  // Which copies are written, together with `shares`:
   bool is_queued = false;     // the copy for non-shared subscriptions is queued
   bool is_in_stream = false;  // an outbox, or `acking_stream`, has its copy
-  uint8_t failed_saves = 0;   // attempts to store it before PUBREC
   std::vector<Share> shares = {};
   std::string mapped = {};         // its subject then, if a mapping has changed it
   std::string acking_stream = {};  // as in Publication
   uint32_t answers_due = 0;        // PUBCOMP packets that wait for the disk
   uint64_t stored_seq = 0;         // in $MQTT_qos2in; 0: it is in memory only
+  uint64_t arrival = 0;            // its number among the messages of its connection
   MemoryCharge charge = {};
 
+  // Requires: `next` can follow the current stage.
+  void advance(Stage next);
+  bool has_pubrec() const { return stage >= Stage::held; }
   size_t weight() const;
   // Charges the message's memory to `owner`.
   void count_for(std::shared_ptr<MemoryOwner> owner);
