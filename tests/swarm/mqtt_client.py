@@ -3,6 +3,7 @@
 import contextlib
 import itertools
 import queue
+import re
 import socket
 import threading
 import time
@@ -26,6 +27,7 @@ SUBSCRIBE, UNSUBSCRIBE, PINGREQ = 8, 10, 12
 HALVED_QUEUE = Documented("GUARANTEES_APPENDIX.md#lost-mqtt-messages", "a full store shortens the largest queue")
 FULL_STORE_ORDER = Documented("GUARANTEES_APPENDIX.md#reordered-mqtt-messages", "a full store reorders messages")
 REPEATED = Documented("GUARANTEES_APPENDIX.md#duplicated-mqtt-messages", "a restart after a failed write repeats QoS 2")
+UNLOGGED = Documented("GUARANTEES_APPENDIX.md#lost-mqtt-messages", "a crash loses the latest counts of dropped copies")
 
 
 def frame(kind: int, packet_id: int, rest: bytes = b"") -> bytes:
@@ -62,6 +64,10 @@ class MqttPort:
     def check_storage(self) -> bool:
         """False if a restart may have lost all sessions and retained messages, so that further checks are void."""
         return self.workload.expect(not self.node.has_logged("are kept in memory only"), "MQTT state is stored")
+
+    def dropped_copies(self, stream: str) -> int:
+        """How many messages of the stream the log reports as lost for sessions. Call it only in check()."""
+        return sum(map(int, re.findall(rf'are lost: (\d+) of the stream "{stream}"', self.node.read_logs())))
 
     def repeated_qos2(self) -> Exemption | None:
         return REPEATED if any(life.had_disk_fault and life.end for life in self.node.lives) else None
@@ -153,6 +159,18 @@ class MqttClient:
         wanted = set(labels)
         return self._workload.await_none(lambda: sorted(wanted - self.copies().keys()), rule,
                                          self.shortened_queue() or unless)
+
+    def await_labels_or_counts(self, labels: Iterable[str], stream: str, rule: str,
+                               unless: Exemption | None = None) -> bool:
+        """As await_labels(), but as many may be missing as the server has counted for this stream."""
+        wanted, port = set(labels), self._port
+
+        def uncounted() -> list[str]:
+            missing = sorted(wanted - self.copies().keys())
+            return missing if len(missing) > port.dropped_copies(stream) else []
+
+        unlogged = UNLOGGED if port.node.has_crashed and port.dropped_copies(stream) else None
+        return self._workload.await_none(uncounted, rule, self.shortened_queue() or unless or unlogged)
 
     def shortened_queue(self) -> Exemption | None:
         """The exemption, if the server has logged its cause. The client must be awake."""

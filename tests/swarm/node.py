@@ -117,9 +117,12 @@ class Node:
 
     def has_logged(self, text: str) -> bool:
         """Searches the logs of all its processes. Call it only in check()."""
+        return text in self.read_logs()
+
+    def read_logs(self) -> str:
         earlier = self.folder / "server.log"
         with self._log_lock:
-            return text in self.server.read_log() or (earlier.exists() and text in earlier.read_text())
+            return (earlier.read_text() if earlier.exists() else "") + str(self.server.read_log())
 
     def install(self, binary: Path) -> None:
         """Takes effect at the next start."""

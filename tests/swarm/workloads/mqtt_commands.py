@@ -4,15 +4,18 @@ import time
 from collections import Counter
 from typing import Any
 
-from tests.swarm.exemptions import Documented
+from tests.swarm.exemptions import Documented, Exemption
 from tests.swarm.ledger import Entry, Ledger
 from tests.swarm.mqtt_client import MqttClient, MqttPort
 from tests.swarm.streams import create_stream
 from tests.swarm.workload import Workload
 
-RETRIED = Documented("GUARANTEES_APPENDIX.md#duplicated-mqtt-messages", "a failed write and its retry are both queued")
+RETRIED = Documented("GUARANTEES_APPENDIX.md#duplicated-mqtt-messages", "a copy is stored although its message fails")
 UNSTORED = Documented("GUARANTEES_APPENDIX.md#lost-mqtt-messages", "a stop loses a copy that the disk rejects")
 AT_MOST_ONCE = Documented("GUARANTEES.md#limits-of-every-guarantee", "a republished message is a plain message")
+LIMITS: dict[str, dict[str, Any]] = {
+    "none": {}, "per_subject": {"max_msgs_per_subject": 1}, "max_msgs": {"max_msgs": 3},
+    "max_bytes": {"max_bytes": 20_000}}
 
 
 class MqttCommands(Workload):
@@ -23,6 +26,8 @@ class MqttCommands(Workload):
         self.detour = self.pick("detour", ["none", "source", "schedule", "republish", "rejected_republish"])
         self.detour_percent = 0 if self.detour == "none" else self.pick("detour_percent", [50, 100, 100])
         self.delivers = self.detour in ("source", "schedule") and self.chance("mqtt_deliver")
+        # The other limits would delete schedules before they run.
+        self.limit = self.pick("limit", list(LIMITS)[:2] if self.detour == "schedule" else list(LIMITS))
         self.sleeps = self.chance("sleeps")
         self.target, self.origin = f"{self.name}.commands.door", f"{self.name}_orders"
 
@@ -40,7 +45,9 @@ class MqttCommands(Workload):
             config["sources"] = [{"name": self.origin, "subject_transforms": [route]}]
         elif self.detour.endswith("republish"):
             create_stream(self, client, self.origin, republish=route, allow_msg_ttl=True)
-        create_stream(self, client, **config)
+        if self.node.lives[0].is_old_release:
+            self.limit = "none"  # the previous release counts no dropped copies
+        create_stream(self, client, **config, **LIMITS[self.limit])
         self.door = MqttClient(self.port, "door")
         self.door.subscribe(f"{self.name}/commands/#", 1)
         self.door.subscribe(f"{self.name}_own", 1)
@@ -65,19 +72,27 @@ class MqttCommands(Workload):
                 self.random.choice([self.door.sleep, self.door.wake])()
         self.door.wake()
 
+    def await_commands(self, labels: set[str], rule: str, unless: Exemption | None = None) -> None:
+        """One count has to cover all kinds of missing commands, so `labels` includes those of earlier calls."""
+        if self.limit == "none":
+            self.door.await_labels(labels, rule, unless)
+        else:
+            self.door.await_labels_or_counts(labels, self.name, f"{rule}, or they are counted", unless)
+
     def check(self) -> None:
         if not self.port.check_storage():
             return
         # A queue is in order, so the door's own message follows whatever a start has queued.
         self.door.await_labels([self.door.store(f"{self.name}_own").label], "a device drains its queue")
-        self.door.await_labels([entry.label for entry in self.direct], "a session gets what a stream has accepted")
+        direct = {entry.label for entry in self.direct}
+        self.await_commands(direct, "a session gets the messages that a stream has accepted")
         indirect = {entry.label for entry in self.indirect}
         if self.detour.endswith("republish"):
             has_failed = any(life.had_disk_fault and life.end for life in self.node.lives)
-            self.door.await_labels(indirect, "a session gets republished messages",
-                                   AT_MOST_ONCE if self.node.has_crashed else UNSTORED if has_failed else None)
+            self.await_commands(direct | indirect, "a session gets republished messages",
+                                AT_MOST_ONCE if self.node.has_crashed else UNSTORED if has_failed else None)
         elif self.delivers:
-            self.door.await_labels(indirect, "a session gets sourced and scheduled messages")
+            self.await_commands(direct | indirect, "a session gets sourced and scheduled messages")
         else:
             replayed = indirect & self.door.copies().keys()
             self.expect(not replayed, "a restart sends no old commands", sorted(replayed))
