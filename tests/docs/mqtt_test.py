@@ -14,6 +14,7 @@ from pathlib import Path
 from tests.docs.markdown import pages
 from tests.docs.operating_test import needs, run, running
 from tests.docs.sandbox import ROOT, run_inside
+from tests.support.jetstream_client import api
 from tests.support.nats_client import NatsClient
 from tests.support.server_process import WebSocket, attempts, check, equal, tap
 
@@ -92,6 +93,17 @@ def a_user_publishes_what_it_may():
         equal(client.next().subject, b"home.kitchen.temperature")
 
 
+def the_device_of_the_recipe_gets_the_commands_that_it_has_missed():
+    needs("mosquitto_sub")
+    [subscribe] = commands("Commands from a hub")
+    with server("mqtt.conf"), NatsClient(4222) as office:
+        api(office, "STREAM.CREATE.COMMANDS", name="COMMANDS", subjects=["commands.>"])
+        run(subscribe + " -E")  # it leaves after its SUBACK
+        office.request("commands.door", "open")
+        with listener(*shlex.split(subscribe)) as heard:
+            equal(first_line(heard, lambda: None), "open\n")
+
+
 def a_page_connects():
     with server("pages.conf"):
         page = WebSocket(8080, ["Sec-WebSocket-Protocol: mqtt", "Origin: http://127.0.0.1:8000"], path="/mqtt", host="127.0.0.1:8080")
@@ -107,6 +119,8 @@ def main():
         ("NATS clients reach devices", nats_clients_reach_devices),
         ("topics are the subjects of the table", subjects_are_those_of_the_table),
         ("a user publishes what it may", a_user_publishes_what_it_may),
+        ("the device of the recipe gets the commands that it has missed",
+         the_device_of_the_recipe_gets_the_commands_that_it_has_missed),
         ("a page connects", a_page_connects),
     ])
 
