@@ -400,6 +400,13 @@ Result<Receipt> FileStore::append_group(StreamId id, std::span<const NewMessage>
   if (!uses_reserve || health_.is_read_only()) PIPIT_TRY(admit(size));
   if (refuses_parts_) [[unlikely]]
     PIPIT_TRY(admit_part(stream, messages.front()));
+  // Only a group and removals for max_bytes need a trial that changes the state, and opens a batch.
+  if (is_trial && messages.size() == 1 &&
+      (stream.settings.discard_new || stream.settings.max_bytes <= 0)) {
+    auto verdict = judge(stream, messages.front(), patience);
+    if (verdict) return Receipt{verdict.value().evicts};
+    if (verdict.error().code == Errc::exhausted) return verdict.take_error();
+  }
   // One batch, so that no part of them is ever written without the others.
   Batch& batch = batch_for(size, !uses_reserve, messages.front().more_comes);
   if (!uses_reserve && batch.begins &&
@@ -429,9 +436,6 @@ Result<Receipt> FileStore::append_group(StreamId id, std::span<const NewMessage>
       auto verdict = absent ? Result<Verdict>(Verdict()) : judge(stream, messages[i], patience);
       if (!verdict) return verdict.take_error();
       last_evicted = std::max(last_evicted, verdict.value().evicts);
-      // Only later messages of the group and max_bytes depend on the changed state.
-      if (is_trial && !group && (stream.settings.discard_new || stream.settings.max_bytes <= 0))
-        return uint64_t{0};
       Record record = record_of(stream, first + i, messages[i], verdict.value().evicts, clock_);
       if (absent) record.kind = RecordKind::skip;
       if (!packed.empty()) use_packed(record, packed[i]);

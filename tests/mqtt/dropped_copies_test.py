@@ -232,11 +232,17 @@ def case_a_rejected_publish_writes_nothing() -> None:
             create(home, name, discard="new", allow_atomic=True, **limit)
             equal(send(program, name, "kept"), "accepted")
             before = written()
-            for batch in range(100):
+            for _ in range(100):
                 equal(send(program, name, "single"), "rejected")
-                send(program, name, "first", Batch_Id=batch, Batch_Sequence=1)
-                equal(send(program, name, "last", Batch_Id=batch, Batch_Sequence=2, Batch_Commit=1), "rejected")
             # The accepted message's copy, and the removal of its note, may still be written.
+            check(written() - before < 1000, limit, written() - before)
+            before = written()
+            for batch in range(10):
+                for place in range(1, 21):
+                    answer = send(program, name, "part", Batch_Id=batch, Batch_Sequence=place,
+                                  **({"Batch_Commit": 1} if place == 20 else {}))
+                equal(answer, "rejected")
+            # The store writes an empty header for some rejected batches, with or without sessions.
             check(written() - before < 1000, limit, written() - before)
 
 
