@@ -148,6 +148,7 @@ void OptionsReader::websocket(const ConfigValue& v) {
                  {"http_api", boolean(w.http_api)},
                  {"sender_header", boolean(w.sender_header)},
                  {"files", text(w.files)},
+                 {"single_page_app", boolean(w.single_page_app)},
                  {"healthz", boolean(w.healthz)},
                  {"ping_interval", quoted_duration(w.ping_interval_ns)}};
   for (const char* name :
@@ -507,6 +508,8 @@ void validate_core(const Options& options, PartSet parts, ConfigFaults& faults) 
   if (const std::string& folder = options.websocket.files;
       !folder.empty() && net::PublicFile(folder, "").kind() != net::PublicFile::Kind::folder)
     fault(at(folder), "websocket: files: there is no folder " + proto::quoted(folder));
+  if (options.websocket.single_page_app && options.websocket.files.empty())
+    fault(at(options.websocket.single_page_app), "websocket: single_page_app needs `files`");
   validate_tls(options, faults);
   validate_jetstream(options, faults);
   validate_domains(options, faults);

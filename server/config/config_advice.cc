@@ -39,7 +39,7 @@ constexpr auto kUnknownKeys = std::to_array<KeyAdvice>({
     {"websocket authorization", "users", "it belongs in `authorization` at the top level"},
     {"jetstream", "dir path data_dir storage_dir", "write `store_dir`"},
     {"jetstream", "max_memory", "write `max_memory_store`"},
-    {"", "files http_api healthz no_tls allowed_origins same_origin",
+    {"", "files single_page_app http_api healthz no_tls allowed_origins same_origin",
      "it belongs in the block `websocket`"},
     {"", "streams buckets domain max_file_store max_file max_memory_store max_mem sync_interval",
      "it belongs in the block `jetstream`"},

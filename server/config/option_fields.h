@@ -163,7 +163,8 @@ inline constexpr auto kTableFor<WebsocketOptions> = all<WebsocketOptions>(
     taken("max_bytes_per_second", &WebsocketOptions::max_bytes_per_second),
     refused("http_api", &WebsocketOptions::http_api),
     taken("sender_header", &WebsocketOptions::sender_header),
-    taken("files", &WebsocketOptions::files), taken("healthz", &WebsocketOptions::healthz));
+    taken("files", &WebsocketOptions::files), taken("healthz", &WebsocketOptions::healthz),
+    taken("single_page_app", &WebsocketOptions::single_page_app));
 
 template <>
 inline constexpr auto kTableFor<JetStreamOptions> = all<JetStreamOptions>(

@@ -402,6 +402,7 @@ rows(accepted, MQTT, None, "mqtt.", sender_header=True)
 rows(accepted, HUB, None, "leafnodes.", trust_sender_header=True)
 rows(as_if_started, WEB, see.web_status("/healthz"), "websocket.", healthz=True)
 rows(as_if_started, WEB, see.web_status("/keys.json"), "websocket.", files=FOLDER.name)
+rows(accepted, changed(WEB, {"websocket.files": FOLDER.name}), None, "websocket.", single_page_app=True)
 rows(as_if_started, JS, lambda server: server.json("/jsz")["streams"], "jetstream.", streams=[{"name": "S"}],
      buckets=[{"bucket": "B"}])
 ROOMS = ("account_options.rooms.", "accounts.A.")

@@ -287,7 +287,32 @@ def a_gzip_body_is_inflated_or_refused():
         equal(events.texts(3), ["onetwo", "x" * 102_400, "last"])
 
 
-run([files_have_their_types, nothing_outside_and_no_dot_file, no_file_of_the_server_itself, no_private_key,
+def a_router_gets_the_index() -> None:
+    navigation = {"Accept": "text/html,application/xhtml+xml,*/*;q=0.8"}
+    with site(sockets="single_page_app: true") as (server, folder):
+        (folder / "assets").mkdir()
+        (folder / "outside").symlink_to(folder.parent / "public2")
+
+        def get(path: str, headers: dict[str, str]) -> tuple[int, bytes]:
+            with contextlib.closing(http.client.HTTPConnection("127.0.0.1", web_port(server), timeout=PATIENCE_S)) as client:
+                client.request("GET", path, headers=headers)
+                answer = client.getresponse()
+                return answer.status, answer.read()
+
+        for path in ("/rooms/7?tab=2", "/rooms/", "/users/ann@example.org", "/docs/missing", "/assets/", "/old.html"):
+            equal((path, get(path, navigation)), (path, (200, b"<p>home")))
+            equal((path, get(path, {"Accept": "*/*"})[0]), (path, 404))
+        for path in ("/missing.js", "/assets/missing.png", "/.env", "/.missing", "/.well-known/missing", "/outside",
+                     "/outside/secret", "/outside/missing"):
+            equal((path, get(path, navigation)[0]), (path, 404))
+        equal([get("/docs/", navigation), get("/docs", navigation)[0]], [(200, b"<p>docs"), 301])
+        check(400 <= get("/pub/a", navigation)[0] < 500, "the HTTP API is no route")
+        server.config.write_text(server.config.read_text().replace("single_page_app: true", ""))
+        server.send(signal.SIGHUP)
+        wait_until(lambda: get("/rooms/7", navigation)[0] == 404)
+
+
+run([files_have_their_types, a_router_gets_the_index, nothing_outside_and_no_dot_file, no_file_of_the_server_itself, no_private_key,
      no_log, no_jwt_of_an_operator, tags_and_ranges, a_gz_beside_a_file,
      a_download_needs_no_login_and_outlasts_a_reload, a_file_that_changes_ends_its_download,
      a_reload_switches_files_and_health, head_has_no_body_and_answers_have_a_date,

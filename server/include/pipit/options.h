@@ -85,6 +85,8 @@ struct WebsocketOptions {
   bool sender_header = false;  // for all clients of this port: see User
   std::string files = {};      // a folder whose files this port serves to everybody; empty: none
   bool healthz = false;        // this port answers GET /healthz
+  // A browser that navigates to a path that `files` lacks gets /index.html.
+  bool single_page_app = false;
 
   bool reads_cookies() const {
     return !jwt_cookie.empty() || !user_cookie.empty() || !pass_cookie.empty() ||

@@ -20,6 +20,8 @@
 namespace pipit::static_files {
 namespace {
 
+constexpr std::string_view kUnknownMediaType = "application/octet-stream";
+
 std::string_view media_type_of(std::string_view name) {
   // Each line has a type, and after a '|' its extensions.
   static constexpr auto kTypes = std::to_array<std::string_view>({
@@ -63,7 +65,12 @@ std::string_view media_type_of(std::string_view name) {
       if (const size_t bar = line.find('|'); line.find(extension, bar) != std::string_view::npos)
         return line.substr(0, bar);
   }
-  return "application/octet-stream";
+  return kUnknownMediaType;
+}
+
+// Browsers send Sec-Fetch-Mode only to https:// and localhost, and a service worker that forwards a navigation changes it.
+bool is_navigation(const net::HttpHead& head) {
+  return net::lowered(head.field("Accept").value_or("")).find("text/html") != std::string::npos;
 }
 
 bool accepts_gzip(const net::HttpHead& head) {
@@ -121,7 +128,7 @@ bool is_older(const net::FileStatus& a, const net::FileStatus& b) {
 
 }  // namespace
 
-FileAnswer::FileAnswer(std::string folder, std::vector<std::string> hidden,
+FileAnswer::FileAnswer(std::string folder, std::vector<std::string> hidden, bool has_router,
                        const net::HttpHead& head, std::string extra, bool close)
     : folder_(std::move(folder)),
       path_(with_single_slashes(head.path())),
@@ -132,6 +139,8 @@ FileAnswer::FileAnswer(std::string folder, std::vector<std::string> hidden,
       if_none_match_(head.field("If-None-Match").value_or("")),
       extra_(std::move(extra)),
       hidden_(std::move(hidden)),
+      has_router_(has_router),
+      is_navigation_(is_navigation(head)),
       head_only_(head.method == "HEAD"),
       accepts_gzip_(accepts_gzip(head)),
       close_(close) {}
@@ -165,6 +174,33 @@ std::string FileAnswer::begin() {
     return refusal(301, "the URL of a folder must end with '/'",
                    "Location: ./" + path_.substr(path_.rfind('/') + 1) +
                        (query_.empty() ? "/" : "/?") + query_ + "\r\n");
+  if (file.kind() == Found::missing && has_router_ && is_route(hidden)) {
+    extra_ += "Vary: Accept\r\n";
+    if (is_navigation_) {
+      name_ = "/index.html";
+      return head_for_file(net::PublicFile(folder_, name_, hidden), hidden);
+    }
+  }
+  return head_for_file(file, hidden);
+}
+
+// A route may contain dots, as in /users/ann@example.org, so only a known file type marks an asset.
+bool FileAnswer::is_route(const std::vector<std::string>& hidden) const {
+  const std::string_view type = media_type_of(name_);
+  if (name_.starts_with("/.") || (type != kUnknownMediaType && !type.starts_with("text/html")))
+    return false;
+  // The first part that is no public folder decides, so the status reveals nothing about the contents of a hidden folder.
+  size_t end = name_.find('/', 1);
+  while (end != std::string::npos &&
+         net::PublicFile(folder_, name_.substr(0, end), hidden).kind() ==
+             net::PublicFile::Kind::folder)
+    end = name_.find('/', end + 1);
+  return !net::file_status(folder_ + name_.substr(0, end));
+}
+
+std::string FileAnswer::head_for_file(const net::PublicFile& file,
+                                      const std::vector<std::string>& hidden) {
+  using Found = net::PublicFile::Kind;
   if (file.kind() == Found::unreadable) return refusal(500, "the server cannot read this file");
   if (file.kind() != Found::file) return refusal(404, "there is no such file");
   if (accepts_gzip_) {

@@ -17,10 +17,10 @@ class FileAnswer {
  public:
   static constexpr size_t kPieceBytes = size_t{64} * 1024;
 
-  // `hidden`: see net::PublicFile. `head` is that of a GET or HEAD. `extra`: more headers, each with its line end. Does not
-  // touch the disk.
-  FileAnswer(std::string folder, std::vector<std::string> hidden, const net::HttpHead& head,
-             std::string extra, bool close);
+  // `hidden`: see net::PublicFile. `has_router`: WebsocketOptions::single_page_app. `head` is that of a GET or HEAD.
+  // `extra`: more headers, each with its line end. Does not touch the disk.
+  FileAnswer(std::string folder, std::vector<std::string> hidden, bool has_router,
+             const net::HttpHead& head, std::string extra, bool close);
 
   // The next bytes for the client; the first ones begin with the head. Waits for the disk. Returns nullopt if the file has changed
   // or cannot be read any more, so the connection has to end.
@@ -29,12 +29,16 @@ class FileAnswer {
 
  private:
   std::string begin();
+  // Whether name_, which is not served, may be a route of the application.
+  bool is_route(const std::vector<std::string>& hidden) const;
+  std::string head_for_file(const net::PublicFile& file, const std::vector<std::string>& hidden);
   std::string head_for(const net::FileStatus& status, bool gzip);
   std::string refusal(int status, const char* text, const std::string& headers = {}) const;
 
-  const std::string folder_, path_, query_, range_, if_range_, if_match_, if_none_match_, extra_;
+  const std::string folder_, path_, query_, range_, if_range_, if_match_, if_none_match_;
+  std::string extra_;
   std::vector<std::string> hidden_;  // until begin()
-  const bool head_only_, accepts_gzip_, close_;
+  const bool has_router_, is_navigation_, head_only_, accepts_gzip_, close_;
   bool begun_ = false;
   std::string name_;  // of the file that is sent, below folder_
   net::FileStatus status_;

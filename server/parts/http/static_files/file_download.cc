@@ -25,7 +25,7 @@ FileDownload::FileDownload(Reactor& reactor, Receiver& receiver, const net::Http
   state_ = std::make_shared<State>(State{
       &receiver,
       FileAnswer(options.websocket.files, private_files(options, reactor.broker().store_folder),
-                 head, std::move(extra), close)});
+                 options.websocket.single_page_app, head, std::move(extra), close)});
 }
 
 FileDownload::~FileDownload() { state_->receiver = nullptr; }
