@@ -54,6 +54,7 @@ ApiOutcome Api::message_delete(ApiCall& call) {
     return api_error(JsErr::msg_delete_failed, kBeyondEndText);
   if ((request.seq < state.value().first_seq || state.value().messages == 0) && !memory)
     return api_error(JsErr::msg_delete_failed, kNoMessageText);
+  stream->note_edit();
   const auto ticket =
       stream->store->remove(stream->id, {request.seq, request.seq}, !request.no_erase)
           .transform(&store::Receipt::ticket);

@@ -223,6 +223,7 @@ ApiOutcome Api::stream_purge(ApiCall& call) {
   uint64_t count = 0;
   const auto purge = [&]() -> Result<store::Ticket> {
     const auto earlier = stream->store->state_now(stream->id);
+    stream->note_edit();
     const auto purged = stream->store->purge(stream->id, filter, request.seq, request.keep);
     if (!purged) return purged.error();
     count = purged.value().seq;

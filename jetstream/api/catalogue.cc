@@ -139,6 +139,8 @@ Result<void> Catalogue::recover(store::Clock& clock) {
     setup->config = stored->config;
     setup->created_ns = stored->created.unix_ns();
     setup->restored_ns = stored->restored_ns;
+    const auto committed = stores_.file.committed(id);
+    *setup->edited_through = committed ? committed.value().last_seq : UINT64_MAX;
     derive(*setup);
     if (const auto internal = Schedules::open(*setup); !internal) {
       set_aside(*setup, name, internal.error().text);
@@ -321,6 +323,7 @@ std::optional<ApiError> Catalogue::update(const StreamSetup& old, StreamConfig c
     return stream_error(JsErr::stream_update, marked.error());
   auto changed = setup->store->update_stream(setup->id, settings);
   if (!changed) return stream_error(JsErr::stream_update, changed.error());
+  setup->note_edit();
   const store::Receipt& receipt = changed.value();
   if (auto safe = commits_.wait(receipt.ticket, setup->ack_when, receipt.through); !safe)
     return stream_error(JsErr::stream_update, safe.error());

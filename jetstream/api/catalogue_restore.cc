@@ -104,6 +104,7 @@ std::optional<ApiError> Catalogue::finish_restore(const Restored& restored, Setu
       setup->id,
       settings_of(setup->config, proto::timestamp_utc(setup->created_ns), setup->restored_ns));
   if (!changed) return failed(changed.error());
+  setup->note_edit();
   const store::Receipt& receipt = changed.value();
   if (auto safe = commits_.wait(receipt.ticket, setup->ack_when, receipt.through); !safe)
     return failed(safe.error());

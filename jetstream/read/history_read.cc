@@ -4,6 +4,7 @@
 #include <memory>
 #include <utility>
 
+#include "jetstream/read/displacing_subjects.h"
 #include "jetstream/setup/pattern_set.h"
 #include "protocol/subject.h"
 
@@ -27,6 +28,14 @@ store::SubjectFilter filter_for(const HistoryQuery& query) {
   return filter;
 }
 
+// After this sequence, only the stream's present limits have removed messages.
+uint64_t edited_through(const StreamSetup& stream) {
+  const StreamConfig& config = stream.config;
+  const bool has_other_removals = config.mirror || config.allow_rollup ||
+                                  config.retention != Retention::limits || stream.receives_letters;
+  return has_other_removals ? UINT64_MAX : stream.edited_through->load();
+}
+
 }  // namespace
 
 class HistoryRead::Work {
@@ -36,6 +45,7 @@ class HistoryRead::Work {
       : stream_(stream),
         query_(query),
         snapshot_(std::move(snapshot)),
+        edited_through_(edited_through(stream)),
         filter_(filter_for(query)),
         older_(*snapshot_, filter_, {1, query.position}, Want::last,
                finds_previous() ? query.count + 1 : 0),
@@ -58,7 +68,8 @@ class HistoryRead::Work {
       if (!before_gap_->found().empty()) batch_.previous = before_gap_->found().front();
     }
     while (next_range_ < end_range_) {
-      PIPIT_TRY(examine(next_range_++));
+      if (auto done = examine(next_range_, now, deadline_ns); !done || !done.value()) return done;
+      ++next_range_;
       if (now() > deadline_ns) break;
     }
     return next_range_ >= end_range_;
@@ -115,34 +126,58 @@ class HistoryRead::Work {
     return {};
   }
 
-  // False if a limit or rollups apply to each of several subjects, or messages have their own times to live.
-  bool removes_oldest_first() const {
-    const StreamConfig& config = stream_.config;
-    const bool is_by_subject = config.max_msgs_per_subject > 0 || config.allow_rollup;
-    return !config.allow_msg_ttl && (!is_by_subject || !filter_.literal.empty());
-  }
-
-  // Whether an older matching message is still there, which limits would have removed first. `range` indexes HistoryBatch::gaps.
+  // Whether an older matching message is still there. `range` indexes HistoryBatch::gaps.
   bool follows_kept_message(size_t range) const {
     const uint64_t previous = range == 0 ? batch_.previous : batch_.messages[range - 1].seq;
-    return removes_oldest_first() && previous != 0 && previous >= query_.origin.first_seq;
+    return previous != 0 && previous >= query_.origin.first_seq;
   }
 
-  Result<void> examine(size_t range) {
+  // Whether the limits of the whole stream, which remove the oldest messages first, have spared all after the sequence.
+  Result<bool> is_spared_by_stream_limits(size_t range, uint64_t after) {
+    if (follows_kept_message(range)) return true;
+    if (after < edited_through_) return false;
+    const StreamConfig& config = stream_.config;
+    if (config.max_age_ns <= 0 && config.max_msgs <= 0 && config.max_bytes <= 0) return true;
+    const auto older = snapshot_->list_range({}, {1, after}, 1);
+    if (!older) return older.error();
+    return !older.value().empty();
+  }
+
+  // Whether a limit or rollups of single subjects may have removed matching messages, in spite of follows_kept_message().
+  bool may_displace(size_t range) const {
+    return (stream_.config.max_msgs_per_subject > 0 || stream_.config.allow_rollup) &&
+           (filter_.literal.empty() || !follows_kept_message(range));
+  }
+
+  // Sets an entry of batch_.gaps. False: the time is over, so call it again.
+  Result<bool> examine(size_t range, RangeSearch::Now now, int64_t deadline_ns) {
     uint64_t after = range == 0 ? start() : batch_.messages[range - 1].seq;
     const uint64_t last =
         range < batch_.messages.size() ? batch_.messages[range].seq - 1 : batch_.through;
-    const bool follows_kept = follows_kept_message(range);
-    if (follows_kept) after = std::max(after, query_.origin.known_through);
     batch_.gaps[range] = HistoryGap::none;
-    if (after >= last) return {};
-    const auto is_complete = snapshot_->has_all({after + 1, last});
-    if (!is_complete) return is_complete.error();
+    if (after >= last) return true;
+    Result<bool> is_spared = false;
+    if (!stream_.config.allow_msg_ttl) is_spared = is_spared_by_stream_limits(range, after);
+    if (!is_spared) return is_spared;
+    if (is_spared.value() && may_displace(range)) {
+      if (auto all = snapshot_->has_all({after + 1, last}); !all || all.value()) return all;
+      if (!displacing_)
+        displacing_.emplace(*snapshot_, filter_,
+                            static_cast<uint64_t>(stream_.config.max_msgs_per_subject),
+                            std::max<uint64_t>(query_.origin.first_seq, 1), after);
+      if (auto done = displacing_->run(now, deadline_ns); !done || !done.value()) return done;
+      // After an edit, a subject that is below the limit may have reached it before.
+      is_spared = after >= (after < edited_through_ ? displacing_->latest_start()
+                                                    : displacing_->latest_full_start());
+    }
+    if (is_spared.value()) after = std::max(after, query_.origin.known_through);
+    if (after >= last) return true;
+    if (auto all = snapshot_->has_all({after + 1, last}); !all || all.value()) return all;
     // A request for one message must not wait for a copy's origin.
     const bool may_wait = !query_.backwards || query_.count > 1;
-    if (!is_complete.value())
-      batch_.gaps[range] = follows_kept && may_wait ? HistoryGap::undecided : HistoryGap::possible;
-    return {};
+    batch_.gaps[range] =
+        is_spared.value() && may_wait ? HistoryGap::undecided : HistoryGap::possible;
+    return true;
   }
 
   Result<void> begin_gaps() {
@@ -155,21 +190,25 @@ class HistoryRead::Work {
       if (batch_.previous != 0) next_range_ = 0;  // the next page ends before this range
       return {};
     }
-    PIPIT_TRY(examine(0));
-    if (batch_.gaps.front() == HistoryGap::none || finds_previous() || !removes_oldest_first())
-      return {};
-    before_gap_.emplace(*snapshot_, filter_, store::SequenceRange{1, query_.position}, Want::last,
-                        1);
     next_range_ = 0;
+    const uint64_t last = batch_.messages.empty() ? batch_.through : batch_.messages[0].seq - 1;
+    if (finds_previous() || stream_.config.allow_msg_ttl || start() >= last) return {};
+    const auto is_complete = snapshot_->has_all({start() + 1, last});
+    if (!is_complete) return is_complete.error();
+    if (!is_complete.value())
+      before_gap_.emplace(*snapshot_, filter_, store::SequenceRange{1, query_.position}, Want::last,
+                          1);
     return {};
   }
 
   const StreamSetup& stream_;
   const HistoryQuery& query_;
   const std::unique_ptr<store::Snapshot> snapshot_;
+  const uint64_t edited_through_;  // read after the snapshot, so it covers each edit in it
   const store::SubjectFilter filter_;
   RangeSearch older_, newer_;              // up to the position, and after it
   std::optional<RangeSearch> before_gap_;  // for a match that shows that the gap had none
+  std::optional<DisplacingSubjects> displacing_;
   HistoryBatch batch_;
   size_t bytes_ = 0;
   size_t next_range_ = 0,

@@ -53,7 +53,16 @@ struct StreamSetup {
   // Set by a follower that rests until the next message, and cleared with that message. The same one over all updates.
   std::shared_ptr<std::atomic<bool>> has_resting_followers =
       std::make_shared<std::atomic<bool>>(false);
+  // The last sequence when a client last deleted or purged messages or updated the stream. It is not stored, so opening or
+  // restoring the stream counts as such an edit. The same one over all updates.
+  std::shared_ptr<std::atomic<uint64_t>> edited_through =
+      std::make_shared<std::atomic<uint64_t>>(0);
 
+  // Call it before readers can see the edit.
+  void note_edit() const {
+    const auto state = store->state(id);
+    *edited_through = state ? state.value().last_seq : UINT64_MAX;
+  }
   const std::string& name() const { return config.name; }
   // Whether both describe one stream, before and after any updates.
   bool is_same(const StreamSetup& other) const { return store == other.store && id == other.id; }

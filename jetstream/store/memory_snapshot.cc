@@ -265,6 +265,7 @@ Result<std::vector<uint64_t>> MemorySnapshot::last_each(const SubjectFilter& fil
           filter, *next, [&](std::string_view, const MemoryStream::Subject& subject) {
             if (const uint64_t seq = newest_of(subject); seq != 0) sequences.push_back(seq);
           });
+      if (sequences.size() > limit) return refused("too many subjects");
       if (next) guarded_->mutex.give_way();
     }
   }

@@ -278,6 +278,34 @@ def each_gap_of_a_batch() -> None:
             equal([(each["seq"], each.get("gap", False)) for each in pages], expected)
 
 
+def the_limit_of_another_user_is_no_gap() -> None:
+    """Ben is always at the limit, so sequences are missing between all of Ann's messages."""
+    for storage in ("file", "memory"):
+        with started(OPEN) as server, log_in(server) as boss:
+            create(boss, storage=storage, max_msgs_per_subject=4, max_bytes=10**6)
+
+            def notify(*kinds: str) -> None:
+                for kind in kinds:
+                    store(boss, "chat.ben.new", *range(6))
+                    store(boss, f"chat.ann.{kind}", kind)
+
+            def gaps(count: int, subject: str = "chat.ann.*") -> list[bool]:
+                return [bool(each.gap) for each in take(follow(server, f"AFTER.1.{subject}"), count)]
+
+            store(boss, "chat.cy.new", "the oldest message")
+            notify("new", "new", "read", "new")
+            equal([gaps(4), gaps(3, "chat.ann.new")], [[False] * 4, [False] * 3])
+            equal([each.get("gap") for each in older(boss, "999.9.chat.ann.*")["messages"]], [None] * 4)
+            notify("read", "read", "read", "read")  # the first `read` is lost
+            equal(gaps(7), [True] * 4 + [False] * 3)
+            # Neither a deletion nor a higher limit may hide the loss, although `read` is then below the limit.
+            if storage == "file":
+                api(boss, "STREAM.MSG.DELETE.CHAT", {"seq": api(boss, "STREAM.INFO.CHAT")["state"]["last_seq"]})
+            else:
+                api(boss, "STREAM.UPDATE.CHAT", api(boss, "STREAM.INFO.CHAT")["config"] | {"max_msgs_per_subject": 9})
+            equal(gaps(6), [True] * 4 + [False] * 2)
+
+
 def a_rollup_is_a_gap() -> None:
     with started(OPEN) as server, log_in(server) as boss:
         create(boss, allow_rollup_hdrs=True)
@@ -644,5 +672,5 @@ if __name__ == "__main__":
          a_stream_comes_and_goes, a_stream_is_restored, a_restart, copies, a_maximum_ends_it, scrolling_back,
          readers_join_while_messages_come, the_caught_up_marker, a_slow_reader_gets_the_marker_when_it_lacks_nothing,
          other_rooms_are_no_gap, a_gap_between_messages, each_gap_of_a_batch, a_rollup_is_a_gap, many_readers_of_one_client,
-         the_limit_of_tokens_is_for_the_inner_subject,
+         the_limit_of_tokens_is_for_the_inner_subject, the_limit_of_another_user_is_no_gap,
          a_slow_reader_has_no_write_deadline, a_slow_reader_loses_nothing, formats_of_events, faults_of_the_configuration])

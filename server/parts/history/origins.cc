@@ -8,6 +8,8 @@
 #include <string>
 #include <utility>
 
+#include "protocol/subject.h"
+
 namespace pipit::fronts {
 namespace {
 
@@ -71,7 +73,8 @@ bool Origins::awaits_removals(const Account& account, const std::string& stream,
   const auto found = entries_.find({&account, stream});
   if (found == entries_.end() || found->second.state.known_through >= seq) return false;
   Entry& entry = found->second;
-  if (entry.state.takes_queries &&
+  // The oldest message that matches a wildcard says nothing about the other subjects.
+  if (entry.state.takes_queries && !proto::has_wildcard(subject) &&
       (entry.subjects.size() < kMaxQueriedSubjects || entry.subjects.contains(subject))) {
     Subject& own = entry.subjects[subject];
     if (own.known_through >= seq) return false;
