@@ -2,13 +2,14 @@
 //
 //   node --test-reporter=tap --experimental-websocket module_slow_link.test.mjs
 import { deepEqual, equal, ok } from "node:assert/strict";
+import { randomBytes } from "node:crypto";
 import { describe, test } from "node:test";
 import { setTimeout as sleep } from "node:timers/promises";
 import { eventually, kTimeLimitMs } from "./deadline.mjs";
 import { kAuthorization, kRooms } from "./module_site.mjs";
 import { importPackage, World } from "./module_world.mjs";
 
-const { Pipit } = await importPackage("Mozilla/5.0 Chrome/120.0");
+const { Latest, Pipit } = await importPackage("Mozilla/5.0 Chrome/120.0");
 
 /** @param {import("node:test").TestContext} t @param {{ streams: string, more: string }} config */
 async function visit(t, config) {
@@ -57,4 +58,22 @@ describe("large WebSocket messages at 256 kbit/s", { concurrency: true }, () => 
     ok(backlogRounds <= kMaxBacklogRounds, `${backlogRounds} rounds have arrived after the last publish`);
     deepEqual([isOrdered, page.errors, line.connections], [true, [], 1]);
   });
+});
+
+test("while a front-end server's link to its hub is slow, a load waits for the subjects that the copy lacks", async (t) => {
+  const world = await World.start(t, { streams: 'streams: [ { name: CHAT, subjects: ["chat.*"] } ]', more: kRooms, authorization: kAuthorization, fronts: 1 });
+  const [front] = world.fronts, page = await world.page(Pipit, { sub: "ann" }, { servers: front.websocketUrl });
+  const load = async (subject) => {
+    const latest = new Latest(page, subject), stop = latest.watch(() => {});
+    await eventually(() => latest.isLoaded);
+    const subjects = [...latest.values.keys()];
+    stop();
+    return subjects;
+  };
+  await world.ask("chat.old", "copied");
+  deepEqual(await load("chat.*"), ["chat.old"]);
+  front.toHub.bytesPerSecond = 32_000;
+  await world.ask("chat.large", randomBytes(160_000));
+  await world.ask("chat.new", "behind it");
+  deepEqual(await Promise.all([load("chat.*"), load("chat.new")]), [["chat.old", "chat.large", "chat.new"], ["chat.new"]]);
 });

@@ -200,8 +200,43 @@ def a_lagging_copy_of_last_values(hub: str) -> None:
         wait_until(lambda: copy_info(client)["state"]["first_seq"] > 1)
 
 
+def a_load_waits_for_a_lagging_copy(hub: str) -> None:
+    """The copy has lost room a to the hub's limit, and cannot get its replacement. Without the hub, a load does not wait."""
+    with Site(BINARY, hub, streams={}, hub_config=hub_with_rights()) as site:
+        site.create_stream("CHAT", subjects=["chat.*"], max_msgs_per_subject=2, storage="memory")
+        front = small_front(site)
+        client = front.backend()
+        store(site.backend, "chat.a", 1)
+        store(site.backend, "chat.b", 2)
+        await_history(client, [2], "chat.b")
+        equal(take_mark(following(front, "AFTER.1+mark")), 1)
+        hold_back_copy(site)
+        store(site.backend, "chat.a", 6, 7)
+        wait_until(lambda: copy_info(client)["state"]["first_seq"] > 1)
+        page = following(front, "AFTER.0+mark", "chat.*")
+        equal([each.seq for each in take(page, 2)], [2, 3])  # the copy has room for one large message
+        answer = json.loads(client.request(f"$PIPIT.BEFORE.{2**53 - 1}.1.chat.a").data)
+        equal(answer.get("error", {}).get("code"), 503)
+        page.flush()
+        check(not page.kept, "the load has ended without room a")
+        front.line.cut()
+        equal(take_mark(page), 3)
+        equal(json.loads(client.request(f"$PIPIT.BEFORE.{2**53 - 1}.1.chat.a").data)["messages"], [])
+
+
+def a_busy_neighbour_of_a_wildcard(hub: str) -> None:
+    with Site(BINARY, hub, streams={}, minute_s=60) as site:
+        site.create_stream("CHAT", subjects=["chat.>"], max_msgs_per_subject=3)
+        for _ in range(3):
+            store(site.backend, "chat.ann.new", "news")
+            store(site.backend, "chat.ben.new", *range(5))
+        front = site.front()
+        with needing_the_hub():
+            equal([each.gap for each in take(following(front, "AFTER.1", "chat.ann.*"), 2)], ["", ""])
+
+
 SCENES = (a_limit_of_the_stream, a_limit_of_each_room, a_busy_neighbour, a_lagging_copy, a_lagging_copy_with_rollups,
-          a_lagging_copy_of_last_values)
+          a_lagging_copy_of_last_values, a_load_waits_for_a_lagging_copy, a_busy_neighbour_of_a_wildcard)
 
 
 def test_a_pipit_hub() -> None:

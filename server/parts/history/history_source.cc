@@ -87,7 +87,10 @@ HistorySource::HistorySource(Reactor& reactor, const Account& account, std::stri
       changed_(std::move(changed)),
       destroyed_(std::move(destroyed)) {}
 
-HistorySource::~HistorySource() { destroyed_(); }
+HistorySource::~HistorySource() {
+  reactor_.timers().cancel(confirm_timer_);
+  destroyed_();
+}
 
 void HistorySource::add(HistoryReader& reader, std::string_view subject, bool for_events,
                         std::shared_ptr<const PermissionSet> rights) {
@@ -113,6 +116,7 @@ void HistorySource::add(HistoryReader& reader, std::string_view subject, bool fo
 }
 
 void HistorySource::remove(HistoryReader& reader) {
+  if (reader.feed != nullptr) reader.feed->source->unconfirmed_.erase({reader.at_end_ns, &reader});
   if (reader.step == Step::waiting) reader.feed->source->waiting_.erase(reader.turn);
   if (reader.step == Step::paced) reader.feed->source->reactor_.timers().cancel(reader);
   if (reader.step == Step::live) {
@@ -404,11 +408,35 @@ void HistorySource::mark_if_caught_up(HistoryReader& reader, const js::HistoryBa
     const auto state = stream()->store->committed(stream()->id);
     if (!state || !reader.catch_up.is_complete(reader.position, state.value())) return;
   }
+  if (!reader.is_confirmed && is_copy(account_, *stream())) {
+    if (reader.at_end_ns == 0) reader.at_end_ns = reactor_.after(0);
+    unconfirmed_.emplace(reader.at_end_ns, &reader);
+    if (!confirm_timer_.armed()) reactor_.timers().arm(confirm_timer_, reactor_.after(0));
+    return;
+  }
   reader.wants_mark = false;
   const std::string block = caught_up_headers(reader.position, reader.previous, reader.gap,
                                               identity_of_stream(account_, *stream()));
   const std::string subject = subject_of_mark(*reader.feed);
   reader.client->served().send_to(reader.ref, {.subject = subject, .headers = block});
+}
+
+void HistorySource::confirm_readers() {
+  while (!unconfirmed_.empty()) {
+    if (!copy_wait_) copy_wait_.emplace(unconfirmed_.begin()->first);
+    if (!copy_wait_->is_over(reactor_.broker(), account_, *stream()))
+      return reactor_.timers().arm(confirm_timer_, reactor_.after(fronts::kHubPollNs));
+    while (!unconfirmed_.empty() && unconfirmed_.begin()->first <= copy_wait_->valid_for_ns()) {
+      HistoryReader& reader = *unconfirmed_.extract(unconfirmed_.begin()).value().second;
+      reader.is_confirmed = true;
+      reader.catch_up = {};
+      if (reader.step != Step::live) continue;  // it will read again anyway
+      leave_live(reader);
+      queue(reader);
+    }
+    copy_wait_.reset();
+  }
+  copy_wait_.reset();
 }
 
 }  // namespace pipit::history

@@ -10,14 +10,18 @@
 #include <functional>
 #include <map>
 #include <memory>
+#include <optional>
+#include <set>
 #include <string>
 #include <string_view>
 #include <tuple>
+#include <utility>
 #include <vector>
 
 #include "server/accounts/permission_set.h"
 #include "server/broker/endpoint.h"
 #include "server/parts/history/catch_up.h"
+#include "server/parts/history/copy_wait.h"
 #include "server/parts/history/history_message.h"
 #include "server/parts/history/stream_tail.h"
 
@@ -57,6 +61,8 @@ struct HistoryReader : std::enable_shared_from_this<HistoryReader>, net::Timer {
   uint32_t count = 0;          // as in js::HistoryQuery
   uint32_t place = 0;          // live: its index in the feed; reading: the number of the read
   uint64_t undecided_seq = 0;  // paced: the end of the gap that the hub has to decide; 0: none
+  int64_t at_end_ns = 0;       // monotonic: when it first had all of a copy, and wanted the marker
+  bool is_confirmed = false;   // the copy has caught up with the hub since then
   CatchUp catch_up;
   WaitingReaders::iterator turn;
   std::shared_ptr<HistoryFeed> feed;  // null while it is detached
@@ -114,6 +120,8 @@ class HistorySource final : public StreamTail {
   void end_pause(HistoryReader& reader);
   // Sends the caught-up marker if the reader, which has just received all of `batch`, lacks nothing.
   void mark_if_caught_up(HistoryReader& reader, const js::HistoryBatch& batch);
+  // Lets the readers in unconfirmed_ read to the end again once the copy has caught up.
+  void confirm_readers();
 
   const std::function<void()> changed_, destroyed_;
   std::multimap<std::string_view, HistoryFeed*> feeds_;  // by the literal prefix of the subject
@@ -122,6 +130,10 @@ class HistorySource final : public StreamTail {
   std::map<uint64_t, std::shared_ptr<Read>> reads_;  // by Read::cid
   uint32_t last_read_ = 0;                           // the number of the last read
   bool starts_soon_ = false;
+  // The readers whose marker waits for the copy, by `at_end_ns`. They receive messages meanwhile.
+  std::set<std::pair<int64_t, HistoryReader*>> unconfirmed_;
+  std::optional<CopyWait> copy_wait_;  // for the first of them
+  MemberTimer<HistorySource> confirm_timer_{*this, &HistorySource::confirm_readers};
 };
 
 }  // namespace pipit::history

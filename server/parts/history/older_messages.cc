@@ -128,16 +128,20 @@ void OlderMessages::request(Endpoint& client, const ServedSubject& asked, std::s
   requests_.push_back({++last_number_, client.origin(), &client.account(), client.rights().shared(),
                        std::string(reply), std::move(choice.stream), std::move(query)});
   Request& added = requests_.back();
-  if (is_copy(client.account(), *added.stream) && asked.sequence < kNewestSequence)
-    added.ahead_since_ns = reactor_.after(0);
+  if (is_copy(client.account(), *added.stream)) {
+    added.wants_newest = asked.sequence >= kNewestSequence;
+    if (!added.wants_newest) added.ahead_since_ns = reactor_.after(0);
+  }
   start_reads();
 }
 
 bool OlderMessages::has_reached(Request& request) {
   if (request.reading != nullptr) return true;
   if (request.ahead_since_ns != 0 &&
-      reach_of_copy(reactor_.broker(), *request.account, *request.stream, 0, request.query.position,
-                    request.ahead_since_ns) != CopyReach::behind)
+      (request.confirmation
+           ? request.confirmation->is_over(reactor_.broker(), *request.account, *request.stream)
+           : reach_of_copy(reactor_.broker(), *request.account, *request.stream, 0,
+                           request.query.position, request.ahead_since_ns) != CopyReach::behind))
     request.ahead_since_ns = 0;
   const bool awaits_hub =
       request.undecided_seq != 0 && awaits_removals(reactor_, *request.account, *request.stream,
@@ -190,12 +194,20 @@ void OlderMessages::start_reads() {
 }
 
 bool OlderMessages::defers(Request& request, const js::HistoryBatch& batch) {
-  if (request.undecided_seq != 0 || std::ranges::count(batch.gaps, js::HistoryGap::undecided) == 0)
-    return false;
-  const uint64_t last_seq = batch.messages.back().seq;
-  if (!can_decide_gap(reactor_, *request.account, *request.stream, request.query.subject, last_seq))
-    return false;
-  request.undecided_seq = last_seq;
+  if (batch.messages.empty()) {
+    // A page takes an empty reply for a finished load.
+    if (!request.wants_newest || request.confirmation) return false;
+    request.ahead_since_ns = reactor_.after(0);
+    request.confirmation.emplace(request.ahead_since_ns);
+  } else {
+    const uint64_t last_seq = batch.messages.back().seq;
+    if (request.undecided_seq != 0 ||
+        std::ranges::count(batch.gaps, js::HistoryGap::undecided) == 0 ||
+        !can_decide_gap(reactor_, *request.account, *request.stream, request.query.subject,
+                        last_seq))
+      return false;
+    request.undecided_seq = last_seq;
+  }
   request.reading = nullptr;
   request.is_long = false;
   return true;

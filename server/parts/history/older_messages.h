@@ -7,13 +7,15 @@
 // "through" is the last sequence that was searched. A message has "gap":true if limits may have removed messages between the
 // preceding one and it.
 //
-// A front-end server answers 503 until its first copy is complete, and if it cannot be sure of all messages before the sequence. It adds
+// A front-end server answers 503 until its first copy is complete, and if it cannot be sure of all messages before the sequence, or
+// that a subject has none. It adds
 // "partial":true while its copy has a gap, or cannot be compared with the hub's stream.
 #pragma once
 #include <cstddef>
 #include <cstdint>
 #include <list>
 #include <memory>
+#include <optional>
 #include <string>
 #include <string_view>
 
@@ -21,6 +23,7 @@
 #include "server/broker/endpoint.h"
 #include "server/broker/reactor.h"
 #include "server/broker/served_subject.h"
+#include "server/parts/history/copy_wait.h"
 
 namespace pipit::history {
 
@@ -50,13 +53,15 @@ class OlderMessages {
     bool is_long = false;  // it takes turns with other reads, and does not count for kMaxRunning
     int64_t ahead_since_ns = 0;  // not 0: waiting for the local copy to reach the position
     uint64_t undecided_seq =
-        0;  // not 0: the hub has to decide the gaps up to it, for one more read
+        0;                      // not 0: the hub has to decide the gaps up to it, for one more read
+    bool wants_newest = false;  // of a copy
+    std::optional<CopyWait> confirmation = {};  // of an empty result, for one more read
   };
 
   void start_reads();
   // False: the request still waits for the copy.
   bool has_reached(Request& request);
-  // True: the request waits for the hub to decide a gap in `batch`, and then reads again.
+  // True: the request waits for the hub to decide a gap in `batch` or to confirm that it is empty, and then reads again.
   bool defers(Request& request, const js::HistoryBatch& batch);
   void on_long_read(uint64_t number);
   void on_read(uint64_t number, const Result<js::HistoryBatch>& batch);

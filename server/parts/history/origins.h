@@ -44,6 +44,7 @@ struct CopyCondition {
   bool has_gap = false;     // it lacks messages before its last one
   // Monotonic. A position from before this time may belong to messages that the hub has lost.
   int64_t rewound_ns = 0;
+  bool reaches_hub = false;  // the link is up, and the hub answers requests for the stream's state
 };
 
 class Origins {

@@ -29,7 +29,7 @@ class PageLatest(PageWorkload):
     def show(self, user: str, is_loaded: bool, values: dict[str, int]) -> None:
         if not is_loaded:
             return
-        # The copy of a front-end server can lag behind the hub.
+        # A front-end server that has lost its hub serves the copy that it has.
         self.expect(self.site.has_fronts or len(values) == len(self.subjects), "a load has every subject", values)
         self.expect(all(values.get(subject, 0) >= sequence for subject, sequence in self.shown[user].items()),
                     "a value never goes back", self.shown[user], values)

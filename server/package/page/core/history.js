@@ -148,13 +148,15 @@ export class History {
       if (Number(newest?.time) >= Number(this.#since)) this.#expected ||= this.#end;
       return;
     }
+    // The copy of a front-end server may lag, so only the marker or an empty answer can end a load that has begun.
+    const awaitsMark = this.#position !== undefined && batch.marks && newest !== undefined;
     if (!this.#position) this.more = after === undefined ? batch.more : after > 0 && newest !== undefined;
     const position = this.#position ??= { stream: batch.stream, oldest: 0, newest: after ?? 0, time: newest?.time.getTime() ?? 0 };
     this.#expected ||= this.#end;
     // In an empty room, what the stream has removed so far is no gap.
     if (!this.#expected && !batch.partial) position.newest ||= batch.through;
     if (after === undefined) for (const message of batch.messages) if (position === this.#position) this.#deliver(position, message);
-    if (position === this.#position && position.newest >= this.#end) this.#reportLoaded();
+    if (position === this.#position && position.newest >= this.#end && !awaitsMark) this.#reportLoaded();
   }
 
   /**

@@ -102,6 +102,7 @@ void StreamCopy::on_tick() {
 }
 
 void StreamCopy::on_line() {
+  is_unanswered_ = false;
   check_rights();
   if (front_.line() == Line::up) return compare();
   // The hub may create the stream meanwhile.
@@ -166,6 +167,7 @@ void StreamCopy::ask_hub(std::string_view body, std::function<void(OriginInfo)> 
   auto replied = [this, round = std::weak_ptr(round_), then = std::move(then)](const auto& answer) {
     if (round.expired()) return;
     Result<OriginInfo> origin = OriginInfo::read(answer);
+    is_unanswered_ = !origin.ok();
     origin.ok() ? then(std::move(origin).value()) : end_round(origin.error().text);
   };
   api.ask_for_body(js::api::stream_info(name_).subject(front_.hub_api()), {}, body,
@@ -428,6 +430,7 @@ CopyCondition StreamCopy::condition() const {
   if (front_.line() != Line::down && front_.hub_api().empty())
     now.fault = "the hub has no JetStream domain of its own";
   if (!now.fault.empty()) return now;
+  now.reaches_hub = front_.line() == Line::up && !is_unanswered_;
   if (stalled_ns_ < kStalledNs) {
     now.is_blocked = false;
     if (failures_ >= kAnswersToBelieve) now.fault = fault_;

@@ -102,6 +102,7 @@ class StreamCopy {
   int failures_ = 0;
   std::string fault_;
   bool is_due_ = false;
+  bool is_unanswered_ = false;  // the last request for the origin's state has failed
   SubjectQueries queries_{front_, origins_, name_};
   size_t max_queries_ = 0;  // that may run at once
   MemberTimer<StreamCopy> query_timer_{*this, &StreamCopy::query_subjects};
