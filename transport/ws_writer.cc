@@ -3,6 +3,7 @@
 #include <algorithm>
 
 #include "transport/free_text.h"
+#include "transport/platform/clock.h"
 #include "transport/ws_frame.h"
 
 namespace pipit::net {
@@ -14,6 +15,9 @@ constexpr size_t kCompressAbove = 64;
 // Each message is an event in the page, but the page sees nothing of an incomplete one. At 2 KB a second, this size still
 // arrives within the 25 s of silence that the browser SDK allows. docs/DECISIONS.md has the measurements.
 constexpr size_t kLargeBrowserMessage = 40 * 1024;
+// After a pause this long, a burst begins with small messages again, so that a page on a slow link can show its start early.
+constexpr int64_t kBurstPauseNs = 100'000'000;
+constexpr int64_t kBlocked = -1;
 // Text of one compressed message, an eighth more if that is all: what the stream has to hold for a slow reader is
 // bounded.
 constexpr size_t kCompressAtOnce = 256 * 1024;
@@ -63,15 +67,29 @@ bool WsWriter::accepts_large_messages(std::string_view user_agent) {
          user_agent.find("Firefox/") != std::string_view::npos;
 }
 
-size_t WsWriter::frame_limit() const {
+size_t WsWriter::frame_limit(size_t sent) const {
   if (!rules_.browser) return SIZE_MAX;
-  return rules_.large_messages ? kLargeBrowserMessage : kBrowserFrame;
+  if (!rules_.large_messages) return kBrowserFrame;
+  return std::clamp(sent, kBrowserFrame, kLargeBrowserMessage);
+}
+
+size_t WsWriter::write_burst(std::span<const iovec> parts, size_t total) {
+  const int64_t now_ns = monotonic_clock_ns();
+  if (drained_ns_ != kBlocked && now_ns - drained_ns_ > kBurstPauseNs) burst_bytes_ = 0;
+  const size_t done = write_plain(parts);
+  // A trickle of small messages is no burst.
+  if (total > kBrowserFrame || drained_ns_ == kBlocked) {
+    burst_bytes_ = static_cast<uint32_t>(std::min(burst_bytes_ + done, kLargeBrowserMessage));
+    drained_ns_ = done == total ? now_ns : kBlocked;
+  }
+  return done;
 }
 
 size_t WsWriter::write(std::span<const iovec> parts) {
   const size_t total = size_of(parts);
   if (total == 0) return 0;
-  if (!rules_.compression) return write_plain(parts);
+  if (!rules_.compression)
+    return rules_.browser && rules_.large_messages ? write_burst(parts, total) : write_plain(parts);
   Cursor cursor{parts};
   return write_compressed(cursor, total);
 }
@@ -99,11 +117,10 @@ size_t WsWriter::write_plain(std::span<const iovec> parts) {
   const size_t total = size_of(parts);
   take(static_cast<size_t>(std::min<uint64_t>(frame_left_, total)), frame_left_);
   if (frame_left_ <= total && !control_.empty()) add(part_of(control_), Whose::control, 0);
-  const size_t limit = frame_limit();
   size_t rest = size_of(cursor.parts) - cursor.offset;
-  heads.reserve((rest / limit + 1) * 10);  // iovecs point into it
+  heads.reserve((rest / frame_limit(0) + 1) * 10);  // iovecs point into it
   while (rest > 0) {
-    const size_t size = std::min(rest, limit);
+    const size_t size = std::min(rest, frame_limit(burst_bytes_ + total - rest));
     char* head = heads.data() + heads.size();
     heads.resize(heads.size() + 10);
     add({head, write_ws_head(head, kWsFin | kWsBinary, size)}, Whose::head, size);

@@ -59,7 +59,9 @@ class WsWriter {
   bool in_pieces() const { return rules_.browser && !rules_.safari; }
   size_t write_plain(std::span<const iovec> parts);
   size_t write_compressed(Cursor& cursor, size_t total);
-  size_t frame_limit() const;
+  // `sent`: the bytes of the burst before the frame.
+  size_t frame_limit(size_t sent) const;
+  size_t write_burst(std::span<const iovec> parts, size_t total);
   size_t account(size_t taken);
   std::string_view compressed(std::span<const iovec> text, size_t size);
   void frame(WsCompressed::Entry& entry) const;
@@ -69,6 +71,8 @@ class WsWriter {
   Rules rules_;
   std::string owed_, control_;
   uint64_t frame_left_ = 0;
+  int64_t drained_ns_ = 0;    // monotonic: the burst's last write; negative: it was blocked
+  uint32_t burst_bytes_ = 0;  // written since the last pause, up to the size of the largest message
   bool tail_ = false;
 };
 

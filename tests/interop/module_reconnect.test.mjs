@@ -55,6 +55,27 @@ for (const [name, expectedMs, scene] of [
   });
 }
 
+test("each reconnect after a silence doubles the allowed silence, until a probe is answered quickly", async (t) => {
+  let now = 0, answer;
+  t.mock.timers.enable({ apis: ["setTimeout"] });
+  t.mock.method(performance, "now", () => now);
+  const link = { extraSilenceMs: 0 }, pass = () => { now += 1000; t.mock.timers.tick(1000); };
+  async function silence(pongAfterS) {
+    let closedAt;
+    const liveness = new Liveness({ isOnline: () => true, ping: () => new Promise((resolve) => { answer = resolve; }), close: () => { closedAt = now; } }, link);
+    if (pongAfterS) {
+      liveness.probe();
+      while (pongAfterS-- > 0) pass();
+      await answer();
+    }
+    const began = now;
+    liveness.received();
+    while (!closedAt) pass();
+    return (closedAt - began) / 1000;
+  }
+  deepEqual([await silence(), await silence(), await silence(20), await silence(), await silence(), await silence(1)], [25, 50, 100, 200, 200, 25]);
+});
+
 test("in Firefox, a proxy's 502 holds WebSockets back, except for rare attempts, or if probes are forbidden", async (t) => {
   let now = 0, status = 502;
   t.mock.method(Date, "now", () => now);

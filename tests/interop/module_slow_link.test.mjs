@@ -32,7 +32,7 @@ describe("large WebSocket messages at 256 kbit/s", { concurrency: true }, () => 
     await eventually(() => received.length > 0);
     deepEqual([received, page.errors, line.connections], [[text], [], 1]);
     ok(line.bytesDown < 1.1 * text.length);
-    equal(Math.max(...sizes), 40 * 1024);
+    deepEqual([sizes.find((size) => size >= 4096), Math.max(...sizes)], [4096, 40 * 1024]);
   });
 
   test("keep_newest bounds the backlog, and delivers the last value of each subject", async (t) => {

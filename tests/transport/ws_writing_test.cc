@@ -119,13 +119,15 @@ TEST_CASE("the User-Agent selects the message size, and no message waits to be f
     sender.go();
     CHECK(peer.stream->held_bytes() == 0);  // the rest of a message is not copied
     peer.wire->allow(SIZE_MAX);
-    for (size_t at = 0; at < kTotal; at += client.limit) {
+    for (size_t at = 0, size = 0; at < kTotal; at += size) {
+      // A burst begins with small messages: none is larger than all before it together.
+      size = client.limit == kLarge ? std::clamp(at, kSmall, kLarge) : client.limit;
       const auto frame = peer.take();
       REQUIRE(frame.has_value());
       CHECK(frame->op == kWsBinary);
       CHECK(frame->fin);
-      REQUIRE(frame->payload.size() == std::min(client.limit, kTotal - at));
-      CHECK(frame->payload == sender.text.substr(at, client.limit));
+      REQUIRE(frame->payload.size() == std::min(size, kTotal - at));
+      CHECK(frame->payload == sender.text.substr(at, size));
     }
     CHECK(peer.wire->written().empty());
   }

@@ -36,6 +36,7 @@ export class Connection {
   /** @type {WebSocket | undefined} */ #socket;
   /** @type {Liveness | undefined} */ #liveness;  // of #socket
   /** @type {Map<string, AddressCheck>} */ #addresses = new Map();
+  #link = { extraSilenceMs: 0 };  // see Liveness
   #hasReachedServer = false;
   #hasReportedAddress = false;
   /** @type {string | undefined} */ #nextServer;  // host and port for the next attempt
@@ -144,6 +145,7 @@ export class Connection {
       this.#nextServer = server;
       this.reconnect("The front has lost its hub.");
     });
+    if (this.#failures > 1) this.#link.extraSilenceMs = 0;  // attempts have failed, too, so the silence was an outage
     this.#failures = 0;
     this.#refusal = this.#ban = undefined;
     this.state = { name: "online" };
@@ -220,7 +222,7 @@ export class Connection {
       this.#lost();
       throw error;
     }
-    const liveness = this.#liveness = new Liveness({ isOnline: () => Boolean(this.session), ping: () => this.nats?.flush(), close: () => socket.close() });
+    const liveness = this.#liveness = new Liveness({ isOnline: () => Boolean(this.session), ping: () => this.nats?.flush(), close: () => socket.close() }, this.#link);
     const over = () => liveness.stop();
     socket.addEventListener("message", ({ data }) => {
       liveness.received();

@@ -7,6 +7,7 @@ import { kPingAfterMs, kSlowestBytesPerMs } from "./timing.js";
 const kPongWithinMs = 15_000, kPongAfterChangeMs = 4000;
 const kLateDataMs = 500;  // data that arrives this soon after a network change may have crossed the old network
 const kPingAfterBytes = 16_384;
+const kMaxExtraSilenceMs = 175_000;  // with the usual 25 s, enough for the largest compressed message at 1.5 KB a second
 
 /** Calls the listener when the device has joined a network. @param {() => void} listener @param {AddEventListenerOptions} options */
 export function onNetworkChange(listener, options) {
@@ -22,6 +23,7 @@ export function onNetworkChange(listener, options) {
 
 export class Liveness {
   #socket;
+  #link;
   /** @type {ReturnType<typeof setTimeout> | undefined} */ #timer;
   /** @type {ReturnType<typeof setTimeout> | undefined} */ #changeTimer;
   #isProbing = false;
@@ -31,8 +33,15 @@ export class Liveness {
   /** @type {number[]} */ #bytesBeforePings = [];  // one entry for each unanswered ping
   #upload = { beganAt: 0, confirmedAt: 0, confirmedBytes: 0 };  // since the last time that all pings were answered
 
-  /** @param {{ isOnline(): boolean, ping(): Promise<unknown> | undefined, close(): void }} socket */
-  constructor(socket) { this.#socket = socket; }
+  /**
+   * @param {{ isOnline(): boolean, ping(): Promise<unknown> | undefined, close(): void }} socket
+   * @param {{ extraSilenceMs: number }} link Outlasts the socket. A page sees only complete messages, so silence may also mean a very
+   *   slow download. It would fail again on the next socket, so each such end doubles the allowed silence, until a probe is quick.
+   */
+  constructor(socket, link = { extraSilenceMs: 0 }) {
+    this.#socket = socket;
+    this.#link = link;
+  }
 
   received() {
     this.#isProbing = false;
@@ -52,7 +61,12 @@ export class Liveness {
 
   /** Sends a ping, and closes the socket if nothing arrives in time. */
   probe() {
-    if (!this.#isProbing && this.#ping()) this.#expectData(Math.max(kPongWithinMs, this.#bytesBeforePings[0] / kSlowestBytesPerMs));
+    const link = this.#link, sentAt = performance.now();
+    const answered = () => { if (performance.now() - sentAt < kPongAfterChangeMs) link.extraSilenceMs = 0; };
+    if (this.#isProbing || !this.#ping(answered)) return;
+    this.#expectData(Math.max(kPongWithinMs + link.extraSilenceMs, this.#bytesBeforePings[0] / kSlowestBytesPerMs), () => {
+      link.extraSilenceMs = Math.min(2 * link.extraSilenceMs + kPingAfterMs + kPongWithinMs, kMaxExtraSilenceMs);
+    });
   }
 
   /** Like probe(), with the shortest deadline that a working upload can meet. */
@@ -82,7 +96,7 @@ export class Liveness {
   }
 
   /** Returns whether a ping was sent. */
-  #ping() {
+  #ping(answered = () => {}) {
     if (this.#isStopped || this.#isPinging || !this.#socket.isOnline()) return false;
     // The client first writes what it has buffered, so sent() adds those bytes to this ping.
     this.#isPinging = true;
@@ -93,14 +107,18 @@ export class Liveness {
     pong?.then(() => {
       this.#upload.confirmedBytes += this.#bytesBeforePings.shift() ?? 0;
       this.#upload.confirmedAt = performance.now();
+      answered();
     }, () => {});
     return true;
   }
 
   /** @param {number} ms */
-  #expectData(ms) {
+  #expectData(ms, failed = () => {}) {
     this.#isProbing = true;
-    this.#wait(() => this.#socket.close(), ms);
+    this.#wait(() => {
+      failed();
+      this.#socket.close();
+    }, ms);
   }
 
   /** @param {() => void} then @param {number} ms */
