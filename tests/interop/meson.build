@@ -80,10 +80,16 @@ if node.found()
                         'complete loads': 'module_loading', 'Vue and server-side rendering': 'module_rendering',
                         'large WebSocket messages on a slow link': 'module_slow_link',
                         'dashboards': 'module_dashboards', 'notifications': 'module_notifications',
-                        'gaps, refusals and renewals': 'module_outcomes'}
+                        'gaps, refusals and renewals': 'module_outcomes',
+                        'changing permissions': 'module_access'}
     test('module for pages, ' + name, node,
       args: ['--test-reporter=tap', '--no-warnings', '--experimental-websocket', files(file + '.test.mjs')],
       env: interop_env, depends: pipit, suite: ['interop', 'jetstream'], protocol: 'tap', timeout: 300)
+  endforeach
+  foreach size, rooms : {'': '12', ', full size': '600'}
+    test('module for pages, many rooms' + size, node, args: ['--test-reporter=tap', files('module_rooms.test.mjs')],
+      env: interop_env + {'ROOMS': rooms}, depends: pipit, suite: ['interop', 'jetstream'] + (size == '' ? [] : ['deep']),
+      protocol: 'tap', timeout: size == '' ? 300 : 1800)
   endforeach
   test('module for pages, with the previous release', node, args: ['--test-reporter=tap', files('module_released.test.mjs')],
     env: interop_env, depends: pipit, suite: ['interop', 'jetstream', 'deep'], protocol: 'tap', timeout: 300)

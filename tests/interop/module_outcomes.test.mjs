@@ -1,4 +1,4 @@
-// In Chromium, `follow` reports each gap, each `send` ends with the right outcome, and only new permissions cause a reconnect.
+// In Chromium, `follow` reports each gap, each `send` ends with the right outcome, and new permissions need no reconnect.
 //
 //   node --test-reporter=tap --experimental-websocket module_outcomes.test.mjs
 import { headers } from "@nats-io/nats-core";
@@ -243,7 +243,7 @@ test("each error of a publish is final or temporary", async (t) => {
   equal(attempts.size, rows.length, "retries keep their message id");
 });
 
-test("a renewed token keeps the connection, unless its permissions may differ", async (t) => {
+test("a renewed token keeps the connection, and its permissions apply", async (t) => {
   const { site, tab, send } = await start(t, "");
   const connectionAfter = async (claims) => {
     site.claims = claims;
@@ -253,6 +253,6 @@ test("a renewed token keeps the connection, unless its permissions may differ", 
   };
   const first = await connectionAfter({ a: 1, b: 2 });
   for (const minutes of [0, 1]) equal(await connectionAfter({ b: 2, a: 1, fva: [minutes, -1], uti: `id${minutes}` }), first);
-  ok(await connectionAfter({ a: 1, b: 2, fva: [2, -1], team: "red" }) !== first);
+  equal(await connectionAfter({ a: 1, b: 2, fva: [2, -1], team: "red" }), first);
   match(await send("team.blue"), /Permissions Violation/);
 });

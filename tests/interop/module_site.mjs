@@ -39,6 +39,7 @@ export class Site {
   status = 200;  // of the login service
   tokens = 0;  // that it has signed
   claims = {};  // further ones
+  doors;  // if set, this login service of module_doors.mjs answers
   rotates = false;  // a session is good for one renewal, whose answer takes a while
   #sessions = new Map();
   #server;
@@ -77,6 +78,10 @@ export class Site {
   async #answer(request, response) {
     if (request.url === "/visitor.js") return response.setHeader("Content-Type", "text/javascript").end(this.#script);
     if (request.url !== "/login") return response.setHeader("Content-Type", "text/html; charset=utf-8").end('<!doctype html><body><script src="visitor.js"></script>');
+    if (this.doors) {
+      const login = await this.doors.login(await json(request));
+      return response.writeHead(login ? 200 : 401).end(JSON.stringify(login));
+    }
     const { name, session = name } = await json(request).catch(() => ({}));
     const sub = this.rotates ? name ?? this.#sessions.get(session) : session, next = this.rotates ? randomUUID() : session;
     if (this.status !== 200 || !sub) return response.writeHead(sub ? this.status : 401).end();

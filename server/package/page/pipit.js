@@ -1,10 +1,13 @@
 // The browser SDK. types.d.ts documents its API. `Pipit` combines the classes in core/.
 // latest/ and yjs/ are separate entry points.
 /** @import { Msg, NatsConnection } from "@nats-io/nats-core" */
+/** @import { Wish } from "./core/access.js" */
+/** @import { StoredLogin } from "./core/account.js" */
 /** @import { Internals } from "./core/internals.js" */
 /** @import { Call, Reader, Session } from "./core/session.js" */
 /** @import { Feed, FollowOptions, Message, Options, Person, RequestOptions, SendOptions, State, Subscription, Waiting } from "./types.js" */
 import { InvalidArgumentError, NoRespondersError, PermissionViolationError, tokenAuthenticator } from "@nats-io/nats-core";
+import { Access, Gate } from "./core/access.js";
 import { Account, isSignOut } from "./core/account.js";
 import { checkCount, checkNatural, checkSubject, headersOf, payloadOf, resolveServers, timeOf } from "./core/arguments.js";
 import { Connection } from "./core/connection.js";
@@ -17,8 +20,8 @@ import { messageOf } from "./core/messages.js";
 import { markOpaque } from "./core/opaque.js";
 import { Outbox, waitingOf } from "./core/outbox.js";
 import { Store } from "./core/store.js";
-import { kLongestTimerMs, kRequestMs } from "./core/timing.js";
-import { describeClaims, grantOf, inboxOf } from "./core/token.js";
+import { kLongestTimerMs, kRequestMs, within } from "./core/timing.js";
+import { inboxOf } from "./core/token.js";
 
 export { SendError } from "./core/outbox.js";
 export { subjectToken } from "./core/token.js";
@@ -30,16 +33,18 @@ export class Pipit {
 
   #options;
   #servers;  // undefined during server-side rendering, where the SDK does not connect
+  /** @type {Access} */ #access;
   #outbox;
   #edits;
   /** @type {Account | undefined} */ #account;
   /** @type {Connection | undefined} */ #connection;
   /** @type {Session | undefined} */ #session;
   /** @type {string | undefined} */ #owner;  // the identity of the connection
-  #sentToken = "";  // in the latest attempt to connect
+  /** @type {StoredLogin | undefined} */ #sentLogin;  // in the latest attempt to connect, or renewal
   /** @type {State} */ #state = { name: "signed out" };
   #stateText = "";
   /** @type {Set<Reader>} */ #readers = new Set();
+  /** @type {Set<Wish>} */ #requests = new Set();  // in progress
   /** @type {{ resolve(nats: NatsConnection): void, reject(error: Error): void }[]} */ #awaiting = [];
   #closing = new AbortController();
   #isWaitingChanged = false;
@@ -52,11 +57,17 @@ export class Pipit {
     this.#servers = resolveServers(options.nats?.servers ?? options.servers ?? undefined);
     if (!this.#servers && globalThis.location) this.#report(new TypeError(kNoServers));  // such as a file: page
     const store = new Store(options, this.#report);
-    const page = { changed: () => this.#waitingChanged(), report: this.#report };
+    if (options.askForSubjects && options.login === undefined) throw new TypeError("The option `askForSubjects` needs `login`.");
+    const access = this.#access = new Access(Boolean(options.askForSubjects), {
+      account: () => this.#account,
+      open: /** @returns {string[]} */ () => [...[...this.#readers].map(({ gate }) => gate.wish), ...this.#requests, ...this.waiting].map(({ subject }) => subject),
+    });
+    const page = { changed: () => this.#waitingChanged(), report: this.#report, access };
     this.#outbox = new Outbox(store, options.duplicateWindowMs ?? 120_000, page);
     this.#edits = new EditQueue(store, page);
     /** @type {Internals} */ const internals = {
-      store, edits: this.#edits, report: this.#report, before: async (...values) => (await this.#online(kRequestMs)).before(...values),
+      store, edits: this.#edits, report: this.#report,
+      before: (subject, ...values) => this.#permitted(subject, kRequestMs, (session) => session.before(subject, ...values)),
     };
     Object.defineProperty(this, kInternals, { value: internals });
     const listening = { signal: this.#closing.signal };
@@ -68,7 +79,7 @@ export class Pipit {
       return;
     }
     const logins = options.loginStorage === undefined ? store : new Store({ ...options, storage: options.loginStorage }, this.#report);
-    const account = this.#account = new Account(options.login, logins, () => this.#setOwner(account.user?.id), this.#report);
+    const account = this.#account = new Account(options.login, logins, () => this.#setOwner(account.user?.id), this.#report, access.list);
     globalThis.addEventListener?.("storage", (event) => {
       if (!logins.isChangedBy(event, "login")) return;
       if (isSignOut(event)) this.#edits.stopAccepting();
@@ -113,6 +124,13 @@ export class Pipit {
     return this.#account.signIn(proof);
   }
 
+  async renew() {
+    this.#closing.signal.throwIfAborted();
+    if (!this.#account) throw new TypeError("The option `login` is missing.");
+    await this.#account.renewNow();
+    for (let isAccepted = false; !isAccepted;) isAccepted = await (await this.#online(kRequestMs)).loginAccepted();
+  }
+
   signOut() {
     if (!this.#account) return;
     this.#edits.signOut();
@@ -135,7 +153,7 @@ export class Pipit {
     checkNatural(options.after, "`after`");
     checkNatural(options.skipAfter, "`skipAfter`");
     const history = new History(subject, { ...options, last, since }, {
-      call: this.#call, report: this.#report, explain: this.#explain, saw: (message) => this.#outbox.saw(message),
+      call: this.#call, report: this.#report, access: this.#access, saw: (message) => this.#outbox.saw(message),
     });
     return { ...this.#add(history), get more() { return history.more; }, older: (count = 50) => history.older(count) };
   }
@@ -152,15 +170,13 @@ export class Pipit {
   async request(subject, data = "", { timeoutMs = kRequestMs, headers: fields } = {}) {
     checkSubject(subject, false);
     if (!(timeoutMs > 0 && timeoutMs <= kLongestTimerMs)) throw new RangeError(`\`timeoutMs\` must be from 1 to ${kLongestTimerMs}`);
-    const payload = payloadOf(data), session = this.#session ?? await this.#online(timeoutMs);
-    try {
-      return messageOf(await session.exchange(subject, payload, fields, timeoutMs));
-    } catch (cause) {
+    const payload = payloadOf(data);
+    return this.#permitted(subject, timeoutMs, (session) => session.exchange(subject, payload, fields, timeoutMs).then(messageOf), (cause) => {
       // If only the subscription to the inbox is refused, the request has been delivered.
       const isForbidden = cause instanceof PermissionViolationError && cause.operation === "publish";
       const code = cause instanceof InvalidArgumentError ? 400 : isForbidden ? 403 : cause instanceof NoRespondersError ? 503 : 504;
-      throw Object.assign(new Error(textOf(cause), { cause }), { code });
-    }
+      return Object.assign(new Error(textOf(cause), { cause }), { code });
+    });
   }
 
   /** @param {string} id */
@@ -169,7 +185,7 @@ export class Pipit {
     this.#edits.discard(id);
   }
 
-  /** @param {string} subject @param {(people: Person[], partial: boolean) => unknown} handler */
+  /** @param {string} subject @param {(people: Person[], partial: boolean, error?: Error) => unknown} handler */
   presence(subject, handler) {
     /** @type {Map<string, Person>} */ const people = new Map();
     return this.#watchRoom("PRESENCE", subject, handler, { present: [] }, ({ present, joined = [], left = [] }) => {
@@ -180,7 +196,7 @@ export class Pipit {
     });
   }
 
-  /** @param {string} subject @param {(count: number, partial: boolean) => unknown} handler */
+  /** @param {string} subject @param {(count: number, partial: boolean, error?: Error) => unknown} handler */
   count(subject, handler) { return this.#watchRoom("COUNT", subject, handler, { count: 0 }, ({ count }) => count); }
 
   /** @param {string} subject @param {(message: Message) => unknown} handler */
@@ -213,14 +229,6 @@ export class Pipit {
     Promise.resolve(error).then(this.#options.onError ?? fallback).catch(fallback);
   };
 
-  /** A missing or mistyped claim removes the permissions that use it, and the server then gives no reason. @param {Error} error */
-  #explain = (error) => {
-    const user = this.#account?.user;
-    if (user && error instanceof PermissionViolationError && /"'?$/.test(error.message))
-      error.message += `. The permissions may need a claim that the token lacks. It has ${describeClaims(user)}.`;
-    return error;
-  };
-
   /** Unlike handlers, watchers also learn of close(). */
   #notify() {
     for (const watcher of [...this.#watchers]) if (this.#watchers.has(watcher)) (async () => watcher.listener())().catch(this.#report);
@@ -235,6 +243,30 @@ export class Pipit {
     if (!this.#session) await this.#until(() => this.#session !== undefined || this.#owner !== owner, timeoutMs);
     if (!this.#session || this.#owner !== owner) throw Object.assign(new Error("The page is offline."), { code: 503 });
     return this.#session;
+  }
+
+  /**
+   * Makes a request. It is repeated only if the server has refused its subject, and the permissions may have changed since.
+   * @template T
+   * @param {string} subject @param {number} timeoutMs For each wait: to be online, and for a renewal.
+   * @param {(session: Session) => Promise<T>} ask @param {(cause: unknown) => unknown} errorOf
+   */
+  async #permitted(subject, timeoutMs, ask, errorOf = (cause) => cause) {
+    const session = this.#session ?? await this.#online(timeoutMs), wish = this.#access.wish(subject);
+    this.#requests.add(wish);
+    try {
+      for (;;) {
+        const { login } = session;
+        try {
+          return await ask(session);
+        } catch (cause) {
+          const mayRetry = await within(timeoutMs, this.#access.mayRetry(cause, wish, session, login));
+          if (!mayRetry || !session.isOpen) throw errorOf(this.#access.explain(cause));
+        }
+      }
+    } finally {
+      this.#requests.delete(wish);
+    }
   }
 
   /** Resolves when a change makes the condition true, or the time is over. @param {() => boolean} condition @param {number} ms */
@@ -263,25 +295,30 @@ export class Pipit {
       this.#edits.setOwner(owner);
     }
     if (isOther && owner !== undefined && this.#servers) {
-      const token = () => this.#owner === owner ? this.#sentToken = account?.login?.token ?? "" : "";
+      const token = () => this.#owner === owner ? (this.#sentLogin = account?.active)?.token ?? "" : "";
       const credentials = account?.user && { inboxPrefix: inboxOf(account.user.claims.sub), authenticator: tokenAuthenticator(token) };
       this.#connection = new Connection({ ...credentials, ...this.#options.nats, servers: [...this.#servers] }, {
         changed: () => this.#update(), serverTime: () => this.#serverTime(), call: this.#call, report: this.#report,
         subjects: () => [...this.#readers, ...this.waiting.filter(({ error }) => error)].flatMap(({ subject }) => subject ?? []),
         // Ignore the expiry of a token that was already replaced: all tabs see it, and a session may allow only one renewal.
-        tokenRefused: (text) => { if (this.#sentToken === account?.login?.token) account.refused(text); },
+        tokenRefused: (text) => { if (this.#sentLogin?.token === account?.active?.token) account?.refused(text); },
       });
     }
     this.#update();
-    if (isOther) for (const reader of this.#readers) reader.reset?.();
+    for (const reader of isOther ? this.#readers : []) {
+      reader.gate.open();
+      reader.reset?.();
+    }
   }
 
   #update() {
-    // Other claims may mean other permissions. A new connection applies them to subscriptions that were refused, too.
-    const token = this.#sentToken && this.#account?.login?.token;
-    if (token && token !== this.#sentToken && this.#connection?.session) {
-      if (grantOf(token) !== grantOf(this.#sentToken)) this.#connection.reconnect("The token has other claims.");
-      else if (this.#connection.renew(token)) this.#sentToken = token;
+    const connection = this.#connection, session = connection?.session, login = this.#account?.active;
+    if (session && session !== this.#session) session.setLogin(this.#sentLogin);
+    if (session?.login && login && login !== session.login) {
+      const accepted = connection?.renew(login.token);
+      if (accepted) this.#sentLogin = login;
+      else connection?.reconnect("The token has changed.");
+      session.setLogin(login, accepted ?? new Promise(() => {}));
     }
     /** @type {State} */ const state = { name: this.#owner === undefined ? "signed out" : "connecting", ...this.#connection?.state, user: this.#account?.user };
     const text = JSON.stringify(state);
@@ -292,7 +329,7 @@ export class Pipit {
         this.#notify();
       });
     }
-    const session = this.#connection?.session, nats = this.nats;
+    const nats = this.nats;
     if (session === this.#session) return;
     this.#session = session;
     if (session && nats) {
@@ -322,28 +359,53 @@ export class Pipit {
     this.#closing.signal.throwIfAborted();
     this.#readers.add(reader);
     if (this.#session) reader.resume(this.#session);
-    return { stop: () => { if (this.#readers.delete(reader)) reader.stop(); } };
+    const stop = () => {
+      if (!this.#readers.delete(reader)) return;
+      this.#access.wish(reader.gate.wish.subject);  // it was in use until now
+      reader.stop();
+    };
+    return { stop };
   }
 
-  /** @param {string} subject @param {(message: Msg) => void} receive @param {Pick<Reader, "suspend" | "reset">} more */
-  #listen(subject, receive, more = {}) {
-    let stop = () => {};
-    const refused = (/** @type {Error} */ error) => this.#report(this.#explain(error));
-    return this.#add({ ...more, resume: (session) => { stop = session.subscribe(() => subject, receive, refused); }, stop: () => stop() });
+  /**
+   * @param {string} subject @param {(message: Msg) => void} receive @param {Pick<Reader, "suspend" | "reset">} more
+   * @param {(error: Error | undefined) => void} [onRefusal] As in FollowOptions.
+   */
+  #listen(subject, receive, more = {}, onRefusal = undefined) {
+    /** @type {(() => void) | undefined} */ let unsubscribe;
+    const gate = new Gate(this.#access, subject, (error) => {
+      onRefusal?.(error);
+      if (error) this.#report(error);
+    });
+    const stop = () => {
+      unsubscribe?.();
+      unsubscribe = undefined;
+    };
+    const resume = (/** @type {Session} */ session) => {
+      stop();
+      /** @type {() => void} */ const own = unsubscribe = session.subscribe(() => subject, receive, async (error, login) => {
+        if (await gate.refused(error, session, login, () => own === unsubscribe)) resume(session);
+      }, gate);
+    };
+    return this.#add({ ...more, gate, resume, stop });
   }
 
   /**
    * @template T
-   * @param {string} kind @param {string} subject @param {(value: T, partial: boolean) => unknown} handler
+   * @param {string} kind @param {string} subject @param {(value: T, partial: boolean, error?: Error) => unknown} handler
    * @param {object} empty The message for an empty room. @param {(json: any) => T} apply
    */
   #watchRoom(kind, subject, handler, empty, apply) {
     checkSubject(subject, false);
     /** @type {T | undefined} */ let value;
+    /** @type {[] | [Error]} */ let refusal = [];
     const receive = (/** @type {any} */ json) => this.#call(handler, value = apply(json), Boolean(json.partial));
     return this.#listen(`$PIPIT.${kind}.${subject}`, (message) => receive(message.json()), {
-      suspend: () => { if (value !== undefined) this.#call(handler, value, true); },
+      suspend: () => { if (value !== undefined) this.#call(handler, value, true, ...refusal); },
       reset: () => { if (value !== undefined) receive({ ...empty, partial: true }); },
+    }, (error) => {
+      refusal = error ? [error] : [];
+      if (error) this.#call(handler, value = apply(empty), true, error);
     });
   }
 }

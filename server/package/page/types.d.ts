@@ -14,6 +14,14 @@ export interface Options {
    */
   login?: string | ((proof: any) => Promise<Login | null>);
   /**
+   * Lets the login service decide when the page opens a room. If the server refuses the subject of a feed, subscription, presence
+   * list, count, `send`, `request` or document, the SDK renews the token once, and tries again. Calls through `nats` cause no renewal.
+   * Each renewal's proof is then `{ session, subjects }`: up to 200 subjects that were refused at some time, without `$PIPIT` prefixes.
+   * The least recently used ones are dropped, unless they are open or have unsent data. Further open subjects get an error.
+   * The service must treat them as untrusted, and answer with a token even if it grants none. After 429, `Retry-After` applies, up to 60 s.
+   */
+  askForSubjects?: boolean;
+  /**
    * WebSocket URLs, such as those of several front-end servers. They are tried in random order. Default: the page's origin.
    * A URL that starts with "/", "./" or "../" is relative to the page. Without a page, as in server-side rendering, the default and
    * relative URLs open no connection, and `connected`, `send` and `request` reject.
@@ -55,7 +63,7 @@ export interface Login {
   /**
    * A JWT with `iss`, `sub` and `exp`. It is renewed before four fifths of its remaining life are over, and when the server refuses it.
    * The service may return a cached token.
-   * If a new token has other claims, the SDK reconnects, so that their permissions apply. Otherwise it keeps the connection.
+   * A new token's permissions apply to the open connection: forbidden subscriptions end, and the SDK's refused ones start.
    */
   token: string;
   /** Any JSON value. Without one, the previous one is kept. */
@@ -71,7 +79,7 @@ export interface User {
 
 export interface State {
   /**
-   * "connecting" follows a login or a change of token or server. "offline" follows a lost connection or a failed attempt, and a silent
+   * "connecting" follows a login, a refused token or a change of server. "offline" follows a lost connection or a failed attempt, and a silent
    * outage after 25 s, or later if the browser slows the timers of a hidden tab. A large upload gets a second for each 2 KB.
    * When the browser reports a network change, a dead connection is replaced after about 5 s.
    * In these states and in "banned" the SDK keeps trying to connect.
@@ -144,6 +152,8 @@ export interface FollowOptions {
    * Without this handler, a refused subscription, a missing stream and an unsupported option go to the `onError` of `Options`.
    */
   onError?: (error: unknown) => unknown;
+  /** Gets the error when the server's refusal of the subscription is final, and undefined when that refusal no longer applies. */
+  onRefusal?: (error: Error | undefined) => unknown;
 }
 
 export interface SendOptions {
@@ -245,6 +255,12 @@ export class Pipit {
    * Calls with the same proof and no `await` between them, as in React's StrictMode, share one request.
    */
   signIn(proof?: unknown): Promise<User>;
+  /**
+   * Gets a new token now, and resolves when its permissions apply, even if the token is unchanged. Refused feeds, subscriptions and
+   * presence lists then start by themselves. Rejects if the login service fails; with the `code` 401 if it refuses, which signs out, or if
+   * nobody is signed in; and with 503 if the page is not online with the new token after 10 s.
+   */
+  renew(): Promise<void>;
   /** Forgets the login. Its waiting messages and edits are kept until the same user signs in again. Later edits stay in memory. */
   signOut(): void;
   /** Resolves with `nats` once the state is "online". Rejects after `close`. */
@@ -282,10 +298,11 @@ export class Pipit {
   /**
    * Calls the handler with all who are present, at first and after each change. `partial`: the list may be wrong, as when the
    * page is offline or its server is disconnected from other front-end servers. The subject has no wildcards.
+   * While the server refuses the subject, the list is empty and partial, and `error` says why.
    */
-  presence(subject: string, handler: (people: Person[], partial: boolean) => unknown): Subscription;
+  presence(subject: string, handler: (people: Person[], partial: boolean, error?: Error) => unknown): Subscription;
   /** Like `presence`, but only their number is sent. */
-  count(subject: string, handler: (count: number, partial: boolean) => unknown): Subscription;
+  count(subject: string, handler: (count: number, partial: boolean, error?: Error) => unknown): Subscription;
   /** A plain subscription. It misses what is published while the page is offline. */
   subscribe(subject: string, handler: (message: Message) => unknown): Subscription;
 

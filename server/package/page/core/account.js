@@ -1,14 +1,25 @@
 // Account: gets, renews and stores the token.
 /** @import { Login, Options, User } from "../types.js" */
 /** @import { Store } from "./store.js" */
+/** @import { SubjectList } from "./subject_list.js" */
 /** @import { TokenTimes } from "./token.js" */
 import { textOf } from "./errors.js";
 import { familyOf, LoginChannel } from "./login_channel.js";
 import { randomId } from "./messages.js";
-import { backoffMs, kLongestTimerMs, kMaxRetryMs, kRequestMs, sleep } from "./timing.js";
+import { backoffMs, kLongestTimerMs, kMaxRetryMs, kRequestMs, moment, sleep } from "./timing.js";
 import { claimError, timesOf, userOf } from "./token.js";
 
-/** @typedef {Login & TokenTimes & { family?: string, renewals?: number }} StoredLogin */
+/**
+ * @typedef {object} Origin What a login records of the request that has produced it.
+ * @property {string} [family]
+ * @property {number} [renewals]
+ * @property {number} [askedAt] The moment() of the request.
+ * @property {string[]} [subjects] Those that the request has named.
+ * @property {boolean} [isRepair] A tab has renewed only because the previous list lacked its open subjects.
+ */
+/** @typedef {Login & TokenTimes & Origin} StoredLogin */
+
+const kLongestPauseMs = 60_000;  // that the login service can ask for
 
 /** True for identical values, and for plain objects with identical fields. @param {any} a @param {any} b */
 const isSameProof = (a, b) => a === b || ([a, b].every((proof) => proof?.constructor === Object) &&
@@ -20,13 +31,17 @@ export const isSignOut = ({ key, newValue }) => key === null || newValue === "nu
 export class Account {
   /** @type {User | undefined} */ user;
   /** @type {StoredLogin | undefined} */ login;
+  /** @type {StoredLogin | undefined} */ active;  // for this tab's connection: `login`, or an earlier one with subjects that the tab needs
+  #subjects;
   #service;
   #store;
   #changed;
   #report;
   /** @type {Map<string, string>} */ #failures = new Map();  // the last reported message of each step that still fails
   /** @type {string | undefined} */ #untriedToken;  // this tab has fetched it, and the server has not accepted it yet
-  /** @type {(() => void) | undefined} */ #releaseLock;  // of the last renewal
+  /** @type {Set<() => void>} */ #locks = new Set();  // release those of recent renewals
+  /** @type {Set<(error?: unknown) => void>} */ #onOutcome = new Set();  // called when the login changes, or a renewal fails
+  #isPaused = false;  // after a failed renewal, until the next attempt
   /** @type {LoginChannel | undefined} */ #channel;
   /** @type {ReturnType<typeof setTimeout> | undefined} */ #timer;
   /** @type {number | undefined} */ #renewing;  // `renewAt` of the login whose renewal is under way; it names a login in all tabs
@@ -34,8 +49,12 @@ export class Account {
   #signIns = 0;
   #isClosed = false;
 
-  /** @param {NonNullable<Options["login"]>} service @param {Store} store @param {() => void} changed @param {(error: unknown) => void} report */
-  constructor(service, store, changed, report) {
+  /**
+   * @param {NonNullable<Options["login"]>} service @param {Store} store @param {() => void} changed @param {(error: unknown) => void} report
+   * @param {SubjectList} [subjects] Without it, renewals name no subjects.
+   */
+  constructor(service, store, changed, report, subjects) {
+    this.#subjects = subjects;
     this.#report = report;
     this.#service = service;
     this.#store = store;
@@ -69,7 +88,7 @@ export class Account {
   /** Until load(). A browser evicts a page from its back/forward cache if the page gets a broadcast or holds a lock. */
   suspend() {
     this.#channel?.setLogin(undefined);
-    this.#releaseLock?.();
+    for (const release of this.#locks) release();
   }
 
   /**
@@ -90,10 +109,10 @@ export class Account {
 
   /** The server has refused the token. Expiry, logouts and key rotation are routine, and are not reported. @param {string} text */
   refused(text) {
-    const { token, expiresAt = 0 } = this.login ?? {}, isFresh = token === this.#untriedToken && Date.now() < expiresAt - kRequestMs;
+    const { token, expiresAt = 0 } = this.active ?? {}, isFresh = token === this.#untriedToken && Date.now() < expiresAt - kRequestMs;
     const reason = /: token: (.*)/.exec(text)?.[1] ?? (isFresh && text === "Authorization Violation" && "its log names the cause");
     if (reason) this.#reportOnce("connect", new Error(`The server refuses the login service's token: ${reason}`));
-    this.renew();
+    this.#renew();
   }
 
   signOut() {
@@ -109,37 +128,65 @@ export class Account {
     this.#keep(undefined);
   }
 
+  /** Resolves when this tab has a token that was requested after the call. */
+  async renewNow() {
+    for (const calledAt = moment(); ;) {
+      if (!this.login) throw Object.assign(new Error("Nobody is signed in."), { code: 401 });
+      const error = await new Promise((resolve) => {
+        this.#onOutcome.add(resolve);
+        this.#renew();
+      });
+      if (error) throw error;
+      if (Number(this.active?.askedAt) > calledAt) return;
+    }
+  }
+
+  /** For refused subjects. After a failure they wait for the retry, so that they cannot flood the login service. */
+  renewUnlessPaused() {
+    if (!this.#isPaused) this.#renew();
+  }
+
   /** A session may be good for only one renewal, so one tab asks, and the others get its answer from the storage or the channel. */
-  async renew() {
+  async #renew(isRepair = false) {
     const old = this.login;
     if (!old || this.#renewing === old.renewAt) return;
     this.#renewing = old.renewAt;
+    this.#isPaused = false;
     clearTimeout(this.#timer);
     const isCurrent = () => this.login?.renewAt === old.renewAt;
     await this.#channel?.settle();
     const release = await this.#store.lock(`renewal ${old.renewAt}`);
-    const login = isCurrent() && !this.#isReplaced(old) ? await this.#askToRenew(old) : old;
+    const { login, error, pauseMs = 0 } = isCurrent() && !this.#isReplaced(old) ? await this.#askToRenew(old, isRepair) : { login: old };
     const renewed = login === old ? old : login && { ...login, session: login.session ?? old.session, family: familyOf(old), renewals: (old.renewals ?? 0) + 1 };
     if (renewed && renewed !== old) this.#channel?.announce(renewed);
-    this.#releaseLock = release;
+    if (release) this.#locks.add(release);
     // The answer must reach the next holder of the lock before the lock does.
-    if (release) setTimeout(release, login !== old && (this.#store.isShared || renewed) ? kRequestMs : 0);
+    if (release) setTimeout(() => { this.#locks.delete(release); release(); }, login !== old && (this.#store.isShared || renewed) ? kRequestMs : 0);
     else if (!login && (this.#store.isShared || this.#channel?.hasPeers)) await sleep(kMaxRetryMs);  // another tab may be about to get its answer
     if (this.#isClosed && renewed && this.#store.get("login")?.renewAt === old.renewAt) this.#store.set("login", renewed);
     if (this.#renewing === old.renewAt) this.#renewing = undefined;
     if (!isCurrent()) return;
     clearTimeout(this.#timer);
-    if (this.#isReplaced(old)) this.load();
-    else if (login === old) this.#timer = setTimeout(() => this.renew(), backoffMs(Infinity));
-    else this.#keep(renewed);
+    if (this.#isReplaced(old)) return this.load();
+    if (login !== old) return this.#keep(renewed, true);
+    this.#isPaused = true;
+    this.#timer = setTimeout(() => this.#renew(isRepair), Math.max(backoffMs(Infinity), pauseMs));
+    this.#settle(error);
   }
 
   close() {
     this.#isClosed = true;
     ++this.#signIns;
-    this.login = undefined;
+    this.login = this.active = undefined;
     this.#channel?.setLogin(undefined);
     clearTimeout(this.#timer);
+    this.#settle(new Error("This Pipit is closed."));
+  }
+
+  /** @param {unknown} [error] */
+  #settle(error) {
+    for (const resolve of this.#onOutcome) resolve(error);
+    this.#onOutcome.clear();
   }
 
   /** Whether the storage has another login of the same user. @param {NonNullable<Account["login"]>} old */
@@ -159,26 +206,33 @@ export class Account {
     this.#report(error);
   }
 
-  /** Resolves with `old` after a failure. @param {StoredLogin} old */
-  async #askToRenew(old) {
+  /**
+   * `login` is `old` after a failure.
+   * @param {StoredLogin} old @param {boolean} isRepair @returns {Promise<{ login?: StoredLogin, error?: Error, pauseMs?: number }>}
+   */
+  async #askToRenew(old, isRepair) {
+    const named = this.#subjects && { subjects: this.#subjects.next(old, this.active) };
     try {
-      return await this.#ask({ session: old.session }, old);
+      const login = await this.#ask({ session: old.session, ...structuredClone(named) }, old);
+      return { login: login && { ...login, ...named, ...isRepair && { isRepair } } };
     } catch (cause) {
+      const error = new Error(`The login cannot be renewed: ${textOf(cause)}`, { cause });
       // Without a network, the login service is not at fault.
-      if (globalThis.navigator?.onLine !== false) this.#reportOnce("ask", new Error(`The login cannot be renewed: ${textOf(cause)}`, { cause }));
-      return old;
+      if (globalThis.navigator?.onLine !== false) this.#reportOnce("ask", error);
+      return { login: old, error, pauseMs: /** @type {any} */ (cause)?.pauseMs };
     }
   }
 
   /** @param {unknown} proof @param {StoredLogin} [old] @returns {Promise<Account["login"]>} */
   async #ask(proof, old) {
+    const askedAt = moment();
     const answer = typeof this.#service === "string" ? await this.#post(this.#service, proof) : await this.#service(proof);
     if (!answer) return undefined;
     const { token, session } = answer, { iat = 0 } = userOf(token).claims;
     if (typeof iat !== "number") this.#reportOnce("iat", claimError("iat", iat, "number"));  // the server accepts such a token
     this.#failures.delete("ask");
     this.#untriedToken = token;
-    return { token, session, ...timesOf(token, old) };
+    return { token, session, askedAt, ...timesOf(token, old) };
   }
 
   /** @param {string} url @param {unknown} proof @returns {Promise<Login | null>} */
@@ -190,24 +244,37 @@ export class Account {
     const answer = await fetch(url, { method: "POST", body: JSON.stringify(proof ?? {}), signal: AbortSignal.timeout(kRequestMs) })
       .catch(fail("is unreachable, or its CORS headers do not allow this page"));
     if (answer.status === 401 || answer.status === 403) return null;
-    if (!answer.ok) throw new Error(`The login service answered with ${answer.status}.`);
+    const pauseMs = answer.status === 429 && this.#subjects ? Math.min(1000 * Number(answer.headers.get("Retry-After")) || 0, kLongestPauseMs) : 0;
+    if (!answer.ok) throw Object.assign(new Error(`The login service answered with ${answer.status}.`), { pauseMs });
     return answer.json().catch(fail("did not answer with JSON"));
   }
 
-  /** @param {Account["login"]} login */
-  #keep(login) {
+  /** @param {Account["login"]} login @param {boolean} isOwn This tab has renewed it. */
+  #keep(login, isOwn = false) {
     this.#store.set("login", login);
-    this.#use(login);
+    this.#use(login, isOwn);
   }
 
-  /** @param {Account["login"]} login */
-  #use(login) {
+  /**
+   * A tab cannot know which subjects other tabs have open. So if another tab's renewal, or a sign-in, lacks some of this tab's,
+   * this one keeps its token, and renews with them. If that login is such a repair itself, the tabs may have too many subjects for one
+   * token, so this tab waits until its own token is due.
+   * @param {Account["login"]} login
+   */
+  #use(login, isOwn = false) {
+    const { active, user } = this;
     this.user = login && userOf(login.token);
+    const keepsToken = !isOwn && user?.id === this.user?.id && this.#subjects?.openIn(active).some((subject) => !login?.subjects?.includes(subject));
     this.login = login;
+    if (!keepsToken && (login?.renewAt !== active?.renewAt || login?.token !== active?.token)) this.active = login;
+    this.#isPaused = false;
     this.#channel?.setLogin(login);
     clearTimeout(this.#timer);
+    const repairs = Boolean(keepsToken && (!login?.isRepair || this.#subjects?.isWanted));
     // Tabs without locks rarely renew at the same time.
-    if (login) this.#timer = setTimeout(() => this.renew(), Math.min(login.renewAt - Date.now(), kLongestTimerMs) * (1 - Math.random() / 10));
+    const waitMs = repairs ? 0 : Math.min(Number(this.active?.renewAt) - Date.now(), kLongestTimerMs) * (1 - Math.random() / 10);
+    if (login) this.#timer = setTimeout(() => this.#renew(repairs), waitMs);
     this.#changed();
+    this.#settle();
   }
 }

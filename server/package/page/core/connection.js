@@ -84,21 +84,25 @@ export class Connection {
   }
 
   /**
-   * Logs in again on the open socket, which then outlasts the old token. Returns false if that is not possible.
+   * Logs in again on the open socket, which then outlasts the old token. Returns undefined if that is not possible, and
+   * otherwise a promise that resolves when the server has accepted the token, and ended the subscriptions that it forbids.
    * A server that does not know `keep_subscriptions` drops them, so they follow in the same write. The client has no public
    * list of them.
    * @param {string} token
    */
   renew(token) {
     const protocol = /** @type {any} */ (this.nats)?.protocol, table = protocol?.subscriptions;
-    if (!table?.all || this.#socket?.readyState !== WebSocket.OPEN) return false;
+    if (!table?.all || this.#socket?.readyState !== WebSocket.OPEN) return undefined;
     this.session?.advance();
     this.nats?.flush().catch(() => {});  // writes what the client has buffered
     /** @type {(NatsSubscription & { queue?: string })[]} */ const subscriptions = table.all();
     const lines = subscriptions.filter((each) => !each.isDraining()).map((each) => `SUB ${each.getSubject()} ${each.queue ?? ""} ${each.getID()}\r\n`);
     const { user = "", pass } = protocol.options, login = { user, pass, auth_token: token, keep_subscriptions: true };
     this.#socket.send(new TextEncoder().encode(`CONNECT ${JSON.stringify(login)}\r\n${lines.join("")}`));
-    return true;
+    // The client forgets a subscription whose refusal was still in transit, although these lines may have started it.
+    return this.nats?.flush().then(() => {
+      for (const each of subscriptions) if (each.isClosed()) protocol.unsub(each);
+    });
   }
 
   /** Repeats the first connect, because the client's own repetition cannot be stopped and hides refusals. @param {WsConnectionOptions} options */

@@ -7,17 +7,18 @@
 //   - an update is sent only when the stream has all parts of the previous one, and none is skipped;
 //   - the storage gets an update only while it has all earlier ones.
 /** @import { Waiting } from "../types.js" */
+/** @import { Access, Wish } from "./access.js" */
 /** @import { Session } from "./session.js" */
 /** @import { Store } from "./store.js" */
 import { PermissionViolationError, TimeoutError } from "@nats-io/nats-core";
-import { codeOf, textOf } from "./errors.js";
+import { codeOf, isForbidden, textOf } from "./errors.js";
 import { fromBase64, randomId, toBase64 } from "./messages.js";
 import { backoffMs, kMaxRetryMs } from "./timing.js";
 
 export const kMaxKeptBytes = 1_000_000;  // in the storage, for all documents of a user
 /** compact() may remove the parts of an unfinished update at this age. The queue relies on them for half as long. */
 export const kUnfinishedLifeMs = 24 * 3_600_000;
-const kForbiddenRetryMs = 60_000;  // new permissions usually come with a new connection, which ends the pause
+const kForbiddenRetryMs = 60_000;  // new permissions usually come with a renewal, which ends the pause
 
 /**
  * @typedef {object} Update
@@ -29,7 +30,9 @@ const kForbiddenRetryMs = 60_000;  // new permissions usually come with a new co
  * @property {number[]} seqs Of the frames that are acknowledged.
  * @property {number} sentAt None of these frames was sent before this time.
  * @property {boolean} [isTooLarge] The storage has refused it.
+ * @property {Wish} wish
  * @property {string} [error]
+ * @property {boolean} [isForbidden] Its last attempt lacked the permission, and the page has been told.
  * @property {(seqs: number[]) => void} [resolve] Missing if it comes from the storage.
  */
 
@@ -56,7 +59,7 @@ export class EditQueue {
   #tab = randomId();  // with the time, it makes an id
   #lastTime = 0;
 
-  /** @param {Store} store @param {{ changed(): void, report(error: unknown): void }} page */
+  /** @param {Store} store @param {{ changed(): void, report(error: unknown): void, access: Access }} page */
   constructor(store, page) {
     this.#store = store;
     this.#page = page;
@@ -117,7 +120,7 @@ export class EditQueue {
   add(subject, frames, owner = /** @type {string} */ (this.#owner)) {
     const time = this.#lastTime = Math.max(Date.now(), this.#lastTime + 1), id = `${this.#tab} ${time}`;
     return new Promise((resolve) => {
-      this.#updates.set(id, { id, owner, subject, time, frames, seqs: [], sentAt: 0, resolve });
+      this.#updates.set(id, { id, owner, subject, time, frames, seqs: [], sentAt: 0, resolve, wish: this.#page.access.wish(subject) });
       this.#keep(owner);
       this.#page.changed();
       this.#send(subject);
@@ -145,13 +148,15 @@ export class EditQueue {
   onRefusal(subject, refused, keepEdits = () => {}) {
     const provider = { subject, refused, keepEdits };
     this.#providers.add(provider);
+    for (const update of this.#updates.values()) if (update.subject === subject) update.isForbidden = false;
     return () => { this.#providers.delete(provider); };
   }
 
   #load() {
     /** @type {(Update & { base64: string[] })[]} */ const stored = this.#store.list("edits ").filter(({ owner }) => owner === this.#owner);
     for (const { base64, ...update } of stored.sort((a, b) => a.time - b.time)) {
-      if (!this.#updates.has(update.id)) this.#updates.set(update.id, { ...update, frames: base64.map(fromBase64), seqs: [], sentAt: 0 });
+      if (!this.#updates.has(update.id))
+        this.#updates.set(update.id, { ...update, frames: base64.map(fromBase64), seqs: [], sentAt: 0, wish: this.#page.access.wish(update.subject) });
       this.#lastTime = Math.max(this.#lastTime, update.time);
     }
     this.#page.changed();
@@ -176,6 +181,7 @@ export class EditQueue {
     const { session, subjects } = this.#sending;
     subjects.add(subject);
     for (let failures = 0, update; session.isOpen && (update = this.#own.find((each) => each.subject === subject));) {
+      const { login } = session;
       try {
         // After a refusal, probe with one part, because a full stream would refuse a whole photo again and again.
         await this.#advance(session, update, failures > 0 ? 1 : Infinity);
@@ -183,9 +189,10 @@ export class EditQueue {
       } catch (error) {
         if (!session.isOpen) break;
         if (!this.#updates.has(update.id)) continue;  // it was discarded
-        this.#failed(update, error);
+        if (await this.#page.access.mayRetry(error, update.wish, session, login)) continue;
+        this.#failed(update, this.#page.access.explain(error));
         const isLasting = error instanceof PermissionViolationError || codeOf(error) === 400;
-        await session.sleep(backoffMs(failures++, isLasting ? kForbiddenRetryMs : kMaxRetryMs));
+        await session.sleep(backoffMs(failures++, isLasting ? kForbiddenRetryMs : kMaxRetryMs), isLasting);
       }
     }
     subjects.delete(subject);
@@ -220,7 +227,9 @@ export class EditQueue {
   #failed(update, error) {
     update.error = textOf(error);
     this.#page.changed();
-    if (error instanceof TimeoutError) return;  // nothing has refused it
+    const isRepeated = update.isForbidden && isForbidden(error);
+    update.isForbidden = isForbidden(error);
+    if (isRepeated || error instanceof TimeoutError) return;  // after a timeout, nothing has refused it
     const providers = [...this.#providers].filter(({ subject }) => subject === update.subject);
     for (const { refused } of providers) refused(error);
     if (providers.length === 0) this.#page.report(new Error(`An edit for ${update.subject} cannot be saved: ${update.error}`, { cause: error }));

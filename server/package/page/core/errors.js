@@ -7,3 +7,7 @@ export const errCodeOf = (/** @type {any} */ error) => Number(error?.errCode);
 /** Whether the server has no history of a subject for this user. */
 export const lacksHistory = (/** @type {unknown} */ error) =>
   error instanceof PermissionViolationError || error instanceof NoRespondersError || codeOf(error) === 404;
+/** The reason that the server has given for refusing a subject, or "". */
+export const reasonOf = (/** @type {Error} */ error) => /"\)?: (.*)/.exec(error.message)?.[1] ?? "";
+/** Whether the user lacks the permission for `error.subject`. @param {unknown} error @returns {error is PermissionViolationError} */
+export const isForbidden = (error) => error instanceof PermissionViolationError && !reasonOf(error);

@@ -4,10 +4,13 @@
 // last at the start proves nothing, and the feed waits for the server's caught-up marker. Servers up to 0.3.0 send no marker.
 /** @import { Msg } from "@nats-io/nats-core" */
 /** @import { FollowOptions, StoredMessage } from "../types.js" */
+/** @import { Access } from "./access.js" */
+/** @import { StoredLogin } from "./account.js" */
 /** @import { Call, Reader, Session } from "./session.js" */
 import { PermissionViolationError, TimeoutError } from "@nats-io/nats-core";
+import { Gate } from "./access.js";
 import { checkCount } from "./arguments.js";
-import { codeOf, textOf } from "./errors.js";
+import { codeOf, isForbidden, textOf } from "./errors.js";
 import { kEnd, kMaxCount, messageOf } from "./messages.js";
 import { backoffMs } from "./timing.js";
 
@@ -19,6 +22,7 @@ const kSinceUnsupported = "The option `since` needs a server newer than 0.4.0.";
 export class History {
   more = false;
   subject;
+  gate;
   #options;
   #page;
   /** @type {Session | undefined} */ #session;
@@ -36,7 +40,7 @@ export class History {
 
   /**
    * @param {string} subject @param {FollowOptions & { last: number, since?: number }} options
-   * @param {{ call: Call, report(error: unknown): void, explain(error: Error): Error, saw(message: StoredMessage): void }} page
+   * @param {{ call: Call, report(error: unknown): void, access: Access, saw(message: StoredMessage): void }} page
    */
   constructor(subject, options, page) {
     this.subject = subject;
@@ -44,22 +48,28 @@ export class History {
     this.#since = options.since;
     this.#options = options;
     this.#page = page;
+    this.gate = new Gate(page.access, subject, (error) => {
+      page.call(options.onRefusal, error);
+      if (error) this.#report(error);
+    });
   }
 
   /**
    * A subscription says nothing until there is a message. So a request first tells whether the room is empty, or whether the
    * stream is still the one of the position. If it fails, the subscription waits for the stream or gives the reason.
-   * @param {Session} session
+   * @param {Session} session @returns {Promise<unknown>}
    */
   async resume(session) {
     this.#session = session;
     this.#serverMarks = undefined;
     const turn = ++this.#turn, isCurrent = () => turn === this.#turn && session.isOpen;
     for (let failures = 0; isCurrent(); await session.sleep(backoffMs(failures++))) {
+      const { login } = session;
       try {
         if (this.#position) await this.#check(session, this.#position, isCurrent);
         if (isCurrent() && !this.#isLoaded) await this.#load(session, isCurrent);
       } catch (error) {
+        if (isCurrent() && await this.gate.mayRetry(error, session, login)) return isCurrent() && this.resume(session);
         if (isCurrent() && !this.#isLoaded) {
           if (codeOf(error) === 429 || codeOf(error) === 503) continue;  // only an answer can tell when the feed is loaded
           if (this.#after !== undefined && (codeOf(error) === 500 || error instanceof TimeoutError)) this.#end ||= Infinity;
@@ -67,12 +77,13 @@ export class History {
           // The subscription reports the other lasting causes, but waits silently for a missing stream.
           if (textOf(error).startsWith("there is no such stream"))
             this.#report(Object.assign(new Error(`"${this.subject}" has no history, because ${textOf(error)}`), { code: 404 }));
-          else this.#page.call(this.#options.onError, error);
+          else if (!isForbidden(error) || !error.subject.endsWith(this.subject)) this.#page.call(this.#options.onError, error);
         }
       }
       if (isCurrent()) this.#subscribe(session);
       return this.#watchLoad(session, () => isCurrent() && this.#end > 0 && !this.#isLoaded);
     }
+    return undefined;
   }
 
   reset() {
@@ -221,21 +232,20 @@ export class History {
       const after = this.#position?.newest ?? this.#after ?? (this.#since === undefined ? undefined : `${this.#since}ms`);
       return `$PIPIT.${after === undefined ? `LAST.${this.#options.last}` : `AFTER.${after}`}${wantsMark() ? "+mark" : ""}.${this.subject}`;
     };
-    const refused = (/** @type {Error} */ error) => {
+    const turn = this.#turn;
+    const refused = async (/** @type {Error} */ error, /** @type {StoredLogin | undefined} */ login) => {
       // An older server finds the number malformed, and gives a user with restricted permissions no reason.
       const mayBeOlder = wantsMark() && !this.#serverMarks && /("|: a number or the subject is missing)'?$/.test(error.message);
-      if (mayBeOlder && !this.#position && this.#since !== undefined) {
-        this.#page.explain(error).message += ` (${kSinceUnsupported})`;
-        this.#report(error);
-      } else if (mayBeOlder) {
+      const startsAtTime = !this.#position && this.#since !== undefined;
+      if (mayBeOlder && !startsAtTime) {
         this.#serverMarks = false;
         this.#subscribe(session);
-      } else {
-        this.#report(this.#page.explain(error));
+      } else if (await this.gate.refused(error, session, login, () => turn === this.#turn, mayBeOlder ? ` (${kSinceUnsupported})` : "")) {
+        this.resume(session);
       }
     };
     this.#unsubscribe?.();
-    this.#unsubscribe = session.subscribe(subject, (message) => this.#receive(session, message), refused);
+    this.#unsubscribe = session.subscribe(subject, (message) => this.#receive(session, message), refused, this.gate);
   }
 
   /** @param {Session} session @param {Msg} raw */

@@ -27,9 +27,11 @@ export class HubCheck {
    */
   async betterFront(subjects) {
     const session = this.#session, others = this.#nats.getServers().filter(({ listen }) => listen !== this.#nats.getServer());
-    let failures = 0, confirmedAt = 0, next = Math.floor(Math.random() * others.length);
+    let failures = 0, confirmedAt = 0, { login } = session, next = Math.floor(Math.random() * others.length);
     // If the hub itself is down, all pages search in vain, so the pauses grow up to 40 s.
     while (others.length > 0 && await session.sleep(kMaxRetryMs * 2 ** Math.min(Math.max(failures - 2, 0), 3))) {
+      if (login !== session.login) this.#withoutHistory.clear();  // the permissions may have changed
+      ({ login } = session);
       const subject = subjects().find((each) => !this.#withoutHistory.has(each));
       const isQuiet = performance.now() - Math.max(session.storedAt, confirmedAt) >= kPingAfterMs;
       const isLost = subject !== undefined && isQuiet && await session.before(subject, kEnd - 1, 1).then(

@@ -1,9 +1,10 @@
 // Outbox: the messages of `send` that wait for a stream. Each is stored once, and one that is refused does not stop later ones.
 /** @import { StoredMessage, Waiting } from "../types.js" */
+/** @import { Access, Wish } from "./access.js" */
 /** @import { Session } from "./session.js" */
 /** @import { Store } from "./store.js" */
 import { InvalidArgumentError, NoRespondersError, PermissionViolationError } from "@nats-io/nats-core";
-import { codeOf, errCodeOf, lacksHistory, textOf } from "./errors.js";
+import { codeOf, errCodeOf, isForbidden, lacksHistory, textOf } from "./errors.js";
 import { fromBase64, kEnd, kMaxCount, randomId, toBase64 } from "./messages.js";
 import { backoffMs, kLongestTimerMs, kSlowestBytesPerMs, sleep } from "./timing.js";
 
@@ -39,6 +40,7 @@ export class SendError extends Error {
  * @property {number} time When it was written, by the page's clock. It differs from those of this tab's other entries.
  * @property {number} checked It was not stored before this time of the page's clock.
  * @property {number} since It was not stored before this time of the server's clock.
+ * @property {Wish} wish
  * @property {string} [error]
  * @property {(seq: number) => void} [resolve]
  * @property {(error: SendError) => void} [reject]
@@ -74,6 +76,7 @@ function isFinal(error, { headers = {} }) {
 /** Whether a temporary error proves that the attempt stored nothing. A timeout or a failing disk does not. @param {unknown} error */
 function isRefusal(error) {
   if (errCodeOf(error) === kStoreFailed) return textOf(error).startsWith("maximum ");
+  if (isForbidden(error)) return error.operation === "publish";
   return error instanceof NoRespondersError || codeOf(error) === 429 || [kAccountFull, kServerFull].includes(errCodeOf(error));
 }
 
@@ -112,7 +115,7 @@ export class Outbox {
   #page;
   #lastTime = 0;
 
-  /** @param {Store} store @param {number} windowMs @param {{ changed(): void, report(error: unknown): void }} page */
+  /** @param {Store} store @param {number} windowMs @param {{ changed(): void, report(error: unknown): void, access: Access }} page */
   constructor(store, windowMs, page) {
     this.#store = store;
     this.#windowMs = windowMs;
@@ -136,7 +139,10 @@ export class Outbox {
     /** @type {(Entry & { base64?: string })[]} */ const stored =
       [...this.#store.list("waiting"), ...this.#store.list("unsent ")].filter(({ owner }) => owner === this.#owner);
     for (const { base64, ...entry } of stored.sort((a, b) => a.time - b.time)) {
-      if (!this.#entries.has(entry.id)) this.#entries.set(entry.id, { ...entry, data: base64 === undefined ? undefined : fromBase64(base64), mayBeStored: true });
+      if (!this.#entries.has(entry.id)) {
+        const data = base64 === undefined ? undefined : fromBase64(base64);
+        this.#entries.set(entry.id, { ...entry, data, mayBeStored: true, wish: this.#page.access.wish(entry.subject) });
+      }
       this.#lastTime = Math.max(this.#lastTime, entry.time);
     }
     for (const entry of this.own) this.#checkDeadline(entry);
@@ -165,7 +171,7 @@ export class Outbox {
     const entry = { id, owner, subject, text, time, checked, since: serverTime - kClockMarginMs, ...extras };
     this.#store.set(nameOf({ ...entry, data }), { ...entry, base64: data && toBase64(data) });
     return new Promise((resolve, reject) => {
-      const added = { ...entry, data, resolve, reject };
+      const added = { ...entry, data, resolve, reject, wish: this.#page.access.wish(subject) };
       this.#entries.set(id, added);
       this.#checkDeadline(added);
       this.#page.changed();
@@ -229,6 +235,7 @@ export class Outbox {
     ids.add(id);
     // Each attempt checks the deadline, because timers are late in a hidden tab or on a device that has slept.
     for (let failures = 0, hasSearched = false; session.isOpen && this.#entries.has(id) && this.#checkDeadline(entry);) {
+      const { login } = session;
       try {
         if (this.#isSettledElsewhere(entry)) {
           this.#settle(entry, 0);
@@ -244,12 +251,13 @@ export class Outbox {
         }
       } catch (error) {
         if (!session.isOpen || !this.#entries.has(id)) break;
+        if (await this.#page.access.mayRetry(error, entry.wish, session, login)) continue;
         if (isFinal(error, entry) && textOf(error).startsWith("wrong last") && !hasSearched) {
           // A stream checks conditions before ids, so an earlier attempt of this very message may have made the condition fail.
           entry.checked = 0;
           hasSearched = true;
         } else if (isFinal(error, entry)) {
-          this.#settle(entry, new SendError(textOf(error), waitingOf(entry)));
+          this.#settle(entry, new SendError(textOf(this.#page.access.explain(error)), waitingOf(entry)));
         } else {
           hasSearched = false;
           entry.error = textOf(error);

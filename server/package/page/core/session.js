@@ -1,7 +1,10 @@
 // Session: the time from a connect to the next disconnect. Its requests and subscriptions never carry over to a later connection.
 /** @import { Msg, NatsConnection, QueuedIterator, Subscription as NatsSubscription } from "@nats-io/nats-core" */
+/** @import { Gate } from "./access.js" */
+/** @import { StoredLogin } from "./account.js" */
 /** @import { StoredMessage } from "../types.js" */
 import { headers, TimeoutError } from "@nats-io/nats-core";
+import { reasonOf, textOf } from "./errors.js";
 import { storedMessageOf } from "./messages.js";
 import { backoffMs, kLongestTimerMs, kRequestMs, kSendMs } from "./timing.js";
 
@@ -9,7 +12,7 @@ const kHistoryRequests = 8;  // at a time; the server refuses more than 16
 
 /**
  * @typedef {<A extends unknown[]>(handler: ((...values: A) => unknown) | undefined, ...values: A) => void} Call Calls the page.
- * @typedef {{ resume(session: Session): void, suspend?(): void, reset?(): void, stop(): void, subject?: string }} Reader
+ * @typedef {{ resume(session: Session): void, suspend?(): void, reset?(): void, stop(): void, subject?: string, gate: Gate }} Reader
  * @typedef {{ stream: string, messages: StoredMessage[], more: boolean, partial: boolean, marks: boolean, times: boolean, through: number }} Batch
  *   `through` is the last sequence that the server has searched. Servers up to 0.5.0 leave it 0.
  */
@@ -17,6 +20,9 @@ const kHistoryRequests = 8;  // at a time; the server refuses more than 16
 export class Session {
   isOpen = true;
   storedAt = performance.now();  // when a stored message last arrived
+  /** @type {StoredLogin | undefined} */ login;  // it decides on all that is sent from now on
+  /** @type {StoredLogin | undefined} */ #confirmed;  // the last one that the server has accepted
+  /** @type {Set<() => void>} */ #onLogin = new Set();
   #nats;
   #willSend;
   /** @type {Set<() => void>} */ #onEnd = new Set();
@@ -41,12 +47,46 @@ export class Session {
     return () => { this.#onEnd.delete(end); };
   }
 
-  /** Resolves with `isOpen`, at once when the session ends. @param {number} ms @returns {Promise<boolean>} */
-  sleep(ms) {
+  /**
+   * Resolves with `isOpen`, at once when the session ends.
+   * @param {number} ms @param {boolean} endsAtLogin It also ends when the server accepts a renewal. @returns {Promise<boolean>}
+   */
+  sleep(ms, endsAtLogin = false) {
     return new Promise((resolve) => {
-      const timer = setTimeout(() => { cancel(); resolve(true); }, ms);
-      const cancel = this.atEnd(() => { clearTimeout(timer); resolve(false); });
+      if (!this.isOpen) return resolve(false);
+      const end = () => {
+        clearTimeout(timer);
+        this.#onEnd.delete(end);
+        this.#onLogin.delete(end);
+        resolve(this.isOpen);
+      };
+      const timer = ms < Infinity ? setTimeout(end, ms) : undefined;
+      this.#onEnd.add(end);
+      if (endsAtLogin) this.#onLogin.add(end);
     });
+  }
+
+  /** @param {StoredLogin | undefined} login @param {Promise<unknown>} [accepted] For a renewal: resolves when the server has accepted it. */
+  setLogin(login, accepted) {
+    this.login = login;
+    if (!accepted) this.#confirmed = login;
+    accepted?.then(() => {
+      this.#confirmed = login;
+      for (const listener of [...this.#onLogin]) listener();
+    }, () => {});
+  }
+
+  /** Resolves with `isOpen` when the server has accepted the present login, or a later one. */
+  async loginAccepted() {
+    for (const earlier = this.login; this.isOpen && this.#confirmed !== earlier && this.#confirmed !== this.login;) await this.sleep(Infinity, true);
+    return this.isOpen;
+  }
+
+  /** Resolves with true when the server has accepted a later login, or the session has ended. @param {StoredLogin | undefined} login */
+  async loginAfter(login) {
+    while (this.isOpen && this.login === login) await this.sleep(Infinity, true);
+    await this.loginAccepted();
+    return true;
   }
 
   /** Resolves when all that the server has written so far has arrived, or the connection is lost. */
@@ -58,21 +98,24 @@ export class Session {
   }
 
   /**
-   * Returns the function that unsubscribes. `refused` is called once. A refusal for lack of a permission is final; after
-   * others, which name a reason, the subscription is tried again.
-   * @param {() => string} subject @param {(message: Msg) => void} receive @param {(error: Error) => void} refused
+   * Returns the function that unsubscribes. A refusal for lack of a permission ends the subscription; after others, which name a
+   * reason, it is tried again. `refused` also gets the login of the attempt.
+   * @param {() => string} subject @param {(message: Msg) => void} receive @param {(error: Error, login: StoredLogin | undefined) => void} refused
+   * @param {Gate} gate Opened when the server accepts the subscription.
    */
-  subscribe(subject, receive, refused) {
+  subscribe(subject, receive, refused, gate) {
     /** @type {NatsSubscription | undefined} */ let subscription;
     /** @type {ReturnType<typeof setTimeout> | undefined} */ let timer;
     const start = () => {
       if (this.#nats.isClosed() || this.#nats.isDraining()) return;
-      subscription = this.#nats.subscribe(subject(), { callback: (error, message) => {
-        if (!error) return receive(message);
-        const isFirst = timer === undefined;
-        if (/"\)?: /.test(error.message)) timer = setTimeout(start, backoffMs(Infinity));
-        if (isFirst) refused(error);
+      const { login } = this;
+      /** @type {NatsSubscription} */ const own = subscription = this.#nats.subscribe(subject(), { callback: (error, message) => {
+        if (error && reasonOf(error)) timer = setTimeout(start, backoffMs(Infinity));
+        if (error) return refused(error, login);
+        gate.open();  // its handler may unsubscribe
+        if (!own.isClosed()) receive(message);
       } });
+      if (gate.error) this.#nats.flush().then(() => own.isClosed() || gate.open(), () => {});
     };
     const advance = () => {
       const old = subscription;
@@ -145,7 +188,10 @@ export class Session {
 
   /** The last `count` messages before `seq`. @param {string} subject @param {number} seq @param {number} count @returns {Promise<Batch>} */
   async before(subject, seq, count) {
-    const asked = Promise.resolve(this.#historyTurns.shift()).then(() => this.request(`$PIPIT.BEFORE.${seq}.${count}.${subject}`));
+    /** A renewal interrupts the request, whichever subjects it changes. @returns {Promise<any>} */
+    const ask = () => this.request(`$PIPIT.BEFORE.${seq}.${count}.${subject}`)
+      .catch((error) => textOf(error).startsWith("the permissions have changed") ? ask() : Promise.reject(error));
+    const asked = Promise.resolve(this.#historyTurns.shift()).then(ask);
     this.#historyTurns.push(asked.catch(() => {}));
     const { stream, messages, more, partial = false, marks = false, times = false, through = 0 } = await asked;
     return { stream, messages: messages.map(storedMessageOf), more, partial, marks, times, through };

@@ -10,9 +10,6 @@ import { decode, fromBase64 } from "./messages.js";
  * @property {number} [expiresAt] An estimate.
  */
 
-// These describe one token, not its user. They come from JWT, OpenID Connect, Clerk (`fva`) and Microsoft Entra ID (the last three).
-const kTokenClaims = ["iat", "nbf", "exp", "jti", "at_hash", "c_hash", "nonce", "fva", "aio", "rh", "uti"];
-
 const typeOf = (/** @type {unknown} */ value) => value === null ? "null" : Array.isArray(value) ? "list" : typeof value;
 
 /** @param {string} token @returns {Record<string, any>} */
@@ -39,12 +36,6 @@ export function userOf(token) {
 
 /** The names and types of the claims, without their values. @param {User} user */
 export const describeClaims = ({ claims }) => Object.entries(claims).map(([name, value]) => `${name} (${typeOf(value)})`).join(", ");
-
-/** The claims that can decide what a connection may do, as text. @param {string} token */
-export function grantOf(token) {
-  const { claims } = userOf(token);
-  return JSON.stringify(Object.keys(claims).filter((name) => !kTokenClaims.includes(name)).sort().map((name) => [name, claims[name]]));
-}
 
 /** @param {string} value */
 const escapeClaim = (value) => value.includes(".") ? value.replace(/[/%]|:(?=\.)|=$/g, encodeURIComponent).replaceAll(".", "//") : value;
@@ -75,5 +66,7 @@ export function timesOf(token, old) {
   // A different token was issued after the previous answer. This bound keeps a wrong clock from causing constant renewals.
   const earliest = isSame ? old.expiresAt ?? 0 : Math.min(Math.max(issued, old?.receivedAt ?? 0), now) + lifeMs;
   const expiresAt = earliest > now ? earliest : latest;
-  return { renewAt: now + Math.max((expiresAt - now) * 0.8, 1000), clockMs, receivedAt: now, expiresAt };
+  const renewAt = now + Math.max((expiresAt - now) * 0.8, 1000);
+  // `renewAt` also names the login.
+  return { renewAt: renewAt === old?.renewAt ? renewAt + 1 : renewAt, clockMs, receivedAt: now, expiresAt };
 }

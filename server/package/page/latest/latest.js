@@ -18,6 +18,7 @@ export class Latest {
   /** @type {ReadonlyMap<string, StoredMessage> | undefined} */ #copy;  // made only if the page asks
   /** @type {Set<string> | undefined} */ #changed;  // while a notification is due
   /** @type {"loading" | "behind" | "loaded"} */ #stage = "loading";  // behind: the values are visible, and may be incomplete
+  /** @type {Error | undefined} */ #error;
 
   /** @param {Pipit} pipit @param {string} subject */
   constructor(pipit, subject) {
@@ -27,16 +28,17 @@ export class Latest {
 
   get values() { return this.#copy ??= new Map(this.#values); }
   get isLoaded() { return this.#stage === "loaded"; }
+  get error() { return this.#error; }
 
   watch = (/** @type {(subjects: string[]) => unknown} */ listener) => {
-    const watcher = { listener, isLate: this.#stage !== "loading" };
+    const watcher = { listener, isLate: this.#stage !== "loading" || this.#error !== undefined };
     this.#feed ??= this.#follow();
     this.#watchers.add(watcher);
     if (watcher.isLate) this.#begin(watcher).catch(internalsOf(this.#pipit).report);
     return () => {
       if (!this.#watchers.delete(watcher) || this.#watchers.size > 0) return;
       this.#feed?.stop();
-      this.#feed = undefined;
+      this.#feed = this.#error = undefined;
       this.#replace(new Map(), "loading");  // nothing would remove them when the login changes
     };
   };
@@ -57,6 +59,10 @@ export class Latest {
         if (isDeletion(message)) next.delete(message.subject);
         else next.set(message.subject, message);
         return this.#stage !== "loading" && this.#notify([message.subject]);
+      },
+      onRefusal: (error) => {
+        this.#error = error;
+        return this.#notify([]);
       },
       onLoaded: () => this.#replace(next, "loaded"),
       onBehind: () => this.#replace(next, "behind"),

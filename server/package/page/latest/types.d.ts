@@ -19,6 +19,8 @@ export class Latest {
    * `values` is empty until then, unless updates arrive faster than the page can download them: see `onBehind` of a feed.
    */
   readonly isLoaded: boolean;
+  /** Why the server refuses the subject. `values` does not change meanwhile. Listeners are called when this changes, perhaps with no subjects. */
+  readonly error: Error | undefined;
   /**
    * Calls each listener first with all subjects, and then with those that have changed, once for the messages that
    * arrive together. Returns the function that ends this. It needs no `this`, so it fits React's `useSyncExternalStore`.

@@ -10,6 +10,7 @@ const kPauseMs = 50;  // between two messages, because a pointer moves more ofte
 export class Cursors {
   #pipit;
   #subject;
+  /** @type {import("../types.js").User | undefined} */ #askedAs;
   #awareness;
   #owner;
   /** @type {Subscription | undefined} */ #subscription;
@@ -32,6 +33,16 @@ export class Cursors {
   start() {
     this.#subscription = this.#pipit.subscribe(this.#subject, (message) => this.#receive(message));
     this.#awareness.on("update", this.#onUpdate);
+    this.#ask();
+  }
+
+  /** Call it when the document is synced. The server has refused the first request if the user has been given access since. */
+  askAgainIfRenewed() {
+    if (this.#pipit.state.user !== this.#askedAs) this.#ask();
+  }
+
+  #ask() {
+    this.#askedAs = this.#pipit.state.user;
     this.#asks = true;
     this.announce();
   }

@@ -212,6 +212,7 @@ export class PipitProvider {
     if (this.#connection) this.#writeSnapshotIfDue(this.#connection.signal);
     const before = this.#reported, { synced, saved } = this;
     if (saved) this.#drafts.clear();
+    if (synced && !before.synced) this.#cursors.askAgainIfRenewed();
     const { status } = this.#reported = { status: name === "online" ? "connected" : name === "connecting" ? name : "disconnected", synced, saved };
     // A listener may disconnect, and then the rest is out of date.
     const now = this.#reported, isCurrent = () => this.#reported === now;

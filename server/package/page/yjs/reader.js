@@ -10,6 +10,7 @@
 /** @import { Schedule } from "./schedule.js" */
 /** @import { Head, Mark } from "./snapshots.js" */
 import { applyUpdate, applyUpdateV2, Doc, encodeStateAsUpdate, encodeStateVector, transact } from "yjs";
+import { reasonOf } from "../core/errors.js";
 import { internalsOf } from "../core/internals.js";
 import { areEqual, Assembler, keyOf, kPartBytes, stateFromOf } from "./frames.js";
 import { headOf, readSnapshot } from "./snapshots.js";
@@ -87,7 +88,7 @@ export class Reader {
 
   /** Call it when the page is online. */
   start() {
-    let hasBegun = false;
+    let hasBegun = false, wasForbidden = false;
     const begin = () => {
       if (!hasBegun) this.#begin();
       hasBegun = true;
@@ -97,10 +98,17 @@ export class Reader {
     this.#stopHeads = this.#pipit.follow(`${this.#subject}.snapshot`, {
       last: 1,
       onMessage: (message) => this.#receiveHead(message),
-      onLoaded: begin,
+      onLoaded: () => {
+        if (wasForbidden && !this.isSynced) hasBegun = false;  // the user has been given access
+        begin();
+      },
+      onRefusal: (error) => {
+        if (error) wasForbidden = !reasonOf(error);
+        else this.#hasSnapshots = true;
+      },
       onReset: () => { this.#head = undefined; },
       onError: (error) => {
-        this.#stopHeads();
+        if (!wasForbidden) this.#stopHeads();
         this.#hasSnapshots = false;
         begin();
         this.#owner.report("has no snapshots", error);
@@ -187,7 +195,7 @@ export class Reader {
       return afterSnapshot(() => this.#loadAgain());
     };
     // The state that fills a gap may be newer than the end at which the feed is loaded. A new feed has a new end.
-    let hasSkipped = false;
+    let hasSkipped = false, wasSynced = false;
     const readOn = () => {
       stop();
       if (!signal.aborted) this.#follow(signal, snapshot);
@@ -215,6 +223,12 @@ export class Reader {
       onLoaded: () => expected || unread ? loadAgain() : hasSkipped ? readOn() : afterSnapshot(() => this.#finishLoad(signal)),
       onReset: () => this.#pipit.state.name === "online" && loadAgain(),  // otherwise the login has changed
       onError: (error) => this.#owner.report("cannot be read", error),
+      onRefusal: (error) => {
+        if (!error) return wasSynced && readOn();
+        wasSynced ||= this.isSynced;
+        this.isSynced = false;
+        return this.#owner.changed();
+      },
     });
     signal.addEventListener("abort", stop);
   }
