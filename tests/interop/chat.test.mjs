@@ -269,6 +269,16 @@ test("wildcard presence omits a room of others", () => as("ann", (other) => as("
   deepEqual(new Set(rooms.filter((room) => room !== "kitchen")), new Set(["*", "lobby"]));
 })));
 
+test("an invited visitor gets the private room, and stays in the open one", async () => {
+  const ben = await signIn(kSite, "ben");
+  await chromium.evaluate(`void (globalThis.lobby = ${find(".log:not([hidden])")})`);
+  await signIn(kSite, "ann");
+  await click('[aria-label="Invite Ben to Garden"]');
+  chromium.show(ben);
+  await says('#rooms [href="#garden"]', /Tea at four/);
+  ok(await chromium.evaluate("lobby.isConnected && !lobby.hidden"));
+});
+
 test("the command ends all that it has started", async () => {
   for (const tab of [ann, released]) await chromium.go("about:blank", tab);
   const ends = [once(restarted, "exit"), once(run, "exit")];

@@ -49,18 +49,36 @@ function showState({ name, user, ban }) {
 
   // A new token may name other rooms.
   const names = user?.claims.rooms ?? [];
-  if (isOther || String(names) !== String([...rooms.keys()])) {
-    for (const room of rooms.values()) room.close();
-    rooms.clear();
-    for (const roomName of names) rooms.set(roomName, new Room(pipit, roomName, draw, removals));
+  if (isOther || names.length !== rooms.size || names.some((each) => !rooms.has(each))) {
+    for (const room of rooms.values()) {
+      if (!isOther && names.includes(room.name)) continue;
+      room.close();
+      rooms.delete(room.name);
+    }
+    for (const roomName of names.filter((each) => !rooms.has(each))) {
+      rooms.set(roomName, new Room(pipit, roomName, onRoomChange, removals));
+      $("logs").append(rooms.get(roomName).log);
+    }
     for (const room of rooms.values()) room.showWaiting(pipit.waiting);
     $("rooms").replaceChildren(...[...rooms.values()].map(({ link }) => element("li", {}, link)));
-    $("logs").append(...[...rooms.values()].map(({ log }) => log));
     $("my-avatar").replaceChildren(user ? avatar(user.id) : "");
     $("my-name").textContent = user ? nameOf(user.id) : "";
     enter();
   }
   if (!user) $("login").elements.name.focus();
+}
+
+// An invitation is only a hint to get a new token. The login service decides whether that token names the room.
+function onRoomChange(message) {
+  const isInvited = message && message.headers.get("Chat-Guest") === me.id && message.time >= me.claims.iat * 1000;
+  if (isInvited) pipit.renew().catch(showError);
+  draw();
+}
+
+async function invite(id) {
+  const room = current, body = JSON.stringify({ guest: id.split("#")[1], key: me.claims.hosts.key });
+  if (!(await fetch(kLoginService, { method: "POST", body })).ok) throw new Error("The login service has refused the invitation.");
+  await pipit.send(room.subject, `I have invited ${nameOf(id)} to a private room.`, { headers: { "Chat-Guest": id } });
 }
 
 // Opens the room that the address names. A phone shows either the list or a room.
@@ -101,6 +119,9 @@ function personRow({ id, data }) {
   row.dataset.id = id;
   // The role only shows the button. The server decides by its own list of moderators.
   if (me.claims.role === "moderator" && id !== me.id) row.append(element("button", { ariaLabel: `Ban ${nameOf(id)}`, onclick: () => askToBan(id) }, "Ban"));
+  const hosted = me.claims.hosts?.room;
+  if (hosted && hosted !== current.name && id !== me.id)
+    row.append(element("button", { ariaLabel: `Invite ${nameOf(id)} to ${nameOf(hosted)}`, onclick: () => invite(id).catch(showError) }, "Invite"));
   return row;
 }
 

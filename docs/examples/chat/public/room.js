@@ -40,7 +40,7 @@ export class Room {
   #waiting = element("ol", { className: "waiting", ariaLabel: "Not sent yet" });
   #observer;
 
-  // Calls `changed` when a message has arrived, or when the people or the typists have changed.
+  // Calls `changed` with each message that arrives, and without one when the people or the typists have changed.
   // `removals` has the sequences of removed messages, and `ask(message)`, which offers a moderator to remove one.
   constructor(pipit, name, changed, removals) {
     this.#removals = removals;
@@ -56,7 +56,7 @@ export class Room {
     this.#observer.observe(this.#older);
 
     this.#feed = pipit.follow(this.subject, {
-      onMessage: (message) => { this.#append(message); changed(); },
+      onMessage: (message) => { this.#append(message); changed(message); },
       onLoaded: () => this.#loaded(),
       onReset: () => { this.#clear(); changed(); },
     });
