@@ -22,12 +22,12 @@ class TabStorage extends Map {
   removeItem(/** @type {string} */ key) { this.delete(key); }
 }
 
-/** @typedef {{ issuer: string, secret: string, seconds: number }} Tokens */
+/** @typedef {{ issuer: string, secret: string, seconds: number, asks?: boolean }} Tokens */
 
-/** @param {string} sub @param {Tokens} tokens */
-function tokenFor(sub, { issuer, secret, seconds }) {
+/** @param {string} sub @param {Tokens} tokens @param {string[] | undefined} rooms */
+function tokenFor(sub, { issuer, secret, seconds }, rooms) {
   const iat = Math.floor(Date.now() / 1000);
-  const signed = [{ alg: "HS256" }, { iss: issuer, aud: "chat", sub, iat, exp: iat + seconds, jti: randomUUID() }]
+  const signed = [{ alg: "HS256" }, { iss: issuer, aud: "chat", sub, rooms, iat, exp: iat + seconds, jti: randomUUID() }]
     .map((part) => Buffer.from(JSON.stringify(part)).toString("base64url")).join(".");
   return `${signed}.${createHmac("sha256", secret).update(signed).digest("base64url")}`;
 }
@@ -36,6 +36,7 @@ function tokenFor(sub, { issuer, secret, seconds }) {
 class Page {
   #name;
   #storage = new TabStorage();
+  /** @type {string[]} */ #permitted = [];
   /** @type {Pipit} */ #pipit;
   /** @type {PipitProvider | undefined} */ #provider;
 
@@ -46,7 +47,11 @@ class Page {
   async open(servers, tokens) {
     this.#pipit = new Pipit({
       servers, storage: this.#storage,
-      login: async () => ({ token: tokenFor(this.#name, tokens), session: this.#name }),
+      askForSubjects: tokens.asks,
+      login: async (proof) => {
+        const rooms = proof?.subjects?.filter((subject) => this.#permitted.includes(subject)).map((subject) => subject.split(".")[1]);
+        return { token: tokenFor(this.#name, tokens, rooms), session: this.#name };
+      },
       onState: ({ name, error }) => this.#emit("state", name, error),
       onError: (error) => this.#emit("error", String(error), error.unsent?.text),
     });
@@ -64,6 +69,21 @@ class Page {
       ...start,
       onMessage: ({ seq, text, gap }) => this.#emit("message", seq, text, gap),
       onReset: () => this.#emit("reset"),
+    });
+  }
+
+  /** Sets the subjects that the login service grants on request. @param {string[]} subjects */
+  permit(subjects) { this.#permitted = subjects; }
+
+  renew() { this.#pipit.renew().then(() => this.#emit("renew", ""), (error) => this.#emit("renew", String(error))); }
+
+  /** @param {string} subject */
+  enter(subject) {
+    this.#pipit.follow(subject, {
+      after: 0,
+      onMessage: ({ seq }) => this.#emit("message", subject, seq),
+      onRefusal: (error) => this.#emit("refusal", subject, error?.message ?? ""),
+      onReset: () => this.#emit("reset", subject),
     });
   }
 

@@ -14,7 +14,7 @@ from tests.admission.certificates import server_tls
 from tests.rooms.shared_secret import ISSUER, SECRET
 from tests.support.server_process import PATIENCE_S, check
 from tests.swarm.settings import ROOT, Settings
-from tests.swarm.topology import Site
+from tests.swarm.topology import ROOMS_ISSUER, Site
 from tests.swarm.workload import Workload
 from tests.swarm.world import World
 
@@ -67,9 +67,11 @@ class PageWorkload(Workload):
 class Page:
     """The tab of one user. `handlers` receive the events of browser.mjs, on the browser's thread."""
 
-    def __init__(self, workload: PageWorkload, user: str, **handlers: Callable[..., object]) -> None:
+    def __init__(self, workload: PageWorkload, user: str, asks: bool = False, **handlers: Callable[..., object]) -> None:
+        """With `asks`, the user may use only the rooms that the page has asked for, and the command `permit` lists."""
         self.name = f"{workload.name}-{user}"
-        self.identity = f"{ISSUER}#{self.name}"
+        self._login: dict[str, object] = {"issuer": ROOMS_ISSUER, "asks": True} if asks else {"issuer": ISSUER}
+        self.identity = f"{self._login['issuer']}#{self.name}"
         self._workload, self._handlers = workload, handlers
         self._answers: dict[str, queue.SimpleQueue[list[Any]]] = {}
         workload.browser.pages[self.name] = self
@@ -77,7 +79,7 @@ class Page:
 
     def open(self) -> None:
         world = self._workload.world
-        tokens = {"issuer": ISSUER, "secret": SECRET, "seconds": world.choices.pick("token_s", [5, 3600, 3600])}
+        tokens = self._login | {"secret": SECRET, "seconds": world.choices.pick("token_s", [5, 3600, 3600])}
         self.do("open", self._workload.site.urls, tokens)
 
     def do(self, command: str, *arguments: object) -> None:

@@ -12,9 +12,12 @@ from tests.swarm.workload import Workload
 from tests.swarm.world import World
 
 OLDEST_HUB_MINOR = 10
+ROOMS_ISSUER = "rooms"  # its tokens allow only the rooms that they name
 LOGINS = f"""no_auth_user: app
 authorization {{ timeout: 60, users: [ {{ user: app, password: app }} ]
-  openid {{ issuer: "{ISSUER}", audience: chat, secret: "{SECRET}", sender_header: true }} }}"""
+  openid: [ {{ issuer: "{ISSUER}", audience: chat, secret: "{SECRET}", sender_header: true }}
+    {{ issuer: "{ROOMS_ISSUER}", audience: chat, secret: "{SECRET}", permissions {{
+      publish: ["page_access.{{{{claim(rooms)}}}}"], subscribe: ["page_access.{{{{claim(rooms)}}}}", "_INBOX.>"] }} }} ] }}"""
 
 
 def choose_hub(world: World, choice: str, pipit_name: str) -> Node:
