@@ -127,7 +127,8 @@ def the_package_starts_its_service(debian, folder):
     for line in lines(OPERATING, "Install"):
         debian.run(line, online=True)
     shutil.copy(debian.root / "usr/bin/pipit", folder)
-    equal(debian.run("ls /usr/share/nodejs/pipit-page").split(), ["core", "latest", "package.json", "pipit.js", "types.d.ts", "yjs"])
+    equal(sorted(debian.run("ls /usr/share/nodejs/pipit-page").split()),
+          ["README.md", "core", "latest", "package.json", "pipit.js", "types.d.ts", "yjs"])
     equal(debian.run("systemctl is-active pipit; systemctl is-enabled pipit").split(), ["active", "enabled"])
     equal(debian.run("ss -Hltn | awk '{print $4}' | sort").split(), ["127.0.0.1:4222", "127.0.0.1:8222"])
     debian.stores_a_message()
