@@ -4,7 +4,7 @@
     PYTHONPATH=. python3 bench/cores.py PIPIT [--only PATTERN] [--alone] [--profiles FOLDER]
     PYTHONPATH=. python3 bench/cores.py PIPIT --record
 
-No server is pinned to a core. For 32 CPUs, Pipit gets 32 reactors and nats-server GOMAXPROCS=32, as they would choose
+No server is pinned to a core. For N CPUs, Pipit gets N reactors and nats-server GOMAXPROCS=N, as they would choose
 there. nats-server is the one in $NATS_SERVER, else the first on PATH. $TMPDIR should be on ext4 or XFS.
 """
 
@@ -14,6 +14,7 @@ import dataclasses
 import functools
 import os
 import re
+import resource
 import statistics
 import sys
 import tempfile
@@ -37,6 +38,7 @@ ACCOUNTS = 1000
 CONSUMED = 100_000
 REST_SECONDS = 10  # in which a server may give memory back
 TMPFS = "/dev/shm"
+ROOMS, ROOM_SIZE, LIGHT_PAUSE_S = 100, 10, 0.001
 
 
 @dataclasses.dataclass(frozen=True)
@@ -122,6 +124,40 @@ def consuming_us(contender: Contender, parent: str | None = None) -> float:
     return statistics.median(times_ns) / 1000 / CONSUMED
 
 
+def wake_ups_of(pid: int) -> int:
+    """Each time that a thread has slept, it was woken again."""
+    return sum(int(line.split()[1]) for status in Path(f"/proc/{pid}/task").glob("*/status")
+               for line in status.read_text().splitlines() if line.startswith("voluntary_ctxt_switches"))
+
+
+@functools.cache
+def light_delivery(contender: Contender, cpus: int) -> tuple[float, float]:
+    """The microseconds of CPU time, and the wake-ups, for each delivery in rooms of ten. The server idles between messages."""
+    with contender.running(cpus=cpus) as server, contextlib.ExitStack() as stack:
+        rooms = [[stack.enter_context(NatsClient(server.port())) for _ in range(ROOM_SIZE)] for _ in range(ROOMS)]
+        for number, room in enumerate(rooms):
+            for member in room:
+                member.subscribe(f"room.{number}")
+
+        def run(rounds: int) -> tuple[float, float]:
+            before_ns, wake_ups = used_by(server.pid)[0], wake_ups_of(server.pid)
+            for number, room in list(enumerate(rooms)) * rounds:
+                room[0].publish(f"room.{number}", SMALL)
+                time.sleep(LIGHT_PAUSE_S)
+                for member in room:
+                    receive(member, 1, SMALL)
+            deliveries = rounds * ROOMS * ROOM_SIZE
+            return ((used_by(server.pid)[0] - before_ns) / 1000 / deliveries,
+                    (wake_ups_of(server.pid) - wake_ups) / deliveries)
+
+        run(20)  # until the server's first PINGs are answered
+        return sorted(run(10) for _ in range(RUNS))[RUNS // 2]
+
+
+def light_figure(cpus: int, index: int, contender: Contender) -> float:
+    return light_delivery(contender, cpus)[index]
+
+
 @functools.cache
 def instructions(name: str, contender: Contender) -> float:
     return instructions_each(contender.binary, name, contender.profiles)
@@ -139,6 +175,9 @@ ROWS = {
     "load-rate": Row("million messages a second with the defaults", lambda each: at_full_load(each, "per_second") / 1e6),
     "load-ratio": Row("throughput with two reactors, over one",
                       lambda each: at_full_load(each, "per_second", 2) / at_full_load(each, "per_second", 1)),
+    **{f"light-{name}-{cpus}": Row(f"{cpus} CPUs, light load: {what}", functools.partial(light_figure, cpus, index))
+       for index, (name, what) in enumerate([("cpu", "CPU time of a delivery, µs"), ("wake-ups", "wake-ups for a delivery")])
+       for cpus in (1, 4, 16, 64)},
     "memory-idle": Row(f"{MANY_CPUS} CPUs: idle, MB", idle_mb),
     "memory-clients": Row(f"{MANY_CPUS} CPUs: after {2 * BUSY_PAIRS} busy clients have left, MB", after_clients_mb),
     "memory-accounts": Row(f"{MANY_CPUS} CPUs: {ACCOUNTS:,} idle JetStream accounts, MB", accounts_mb),
@@ -173,6 +212,8 @@ def main() -> int:
         parser.error(f"--only takes a regular expression: {error}")
     if not rows:
         parser.error(f"--only matches none of {', '.join(ROWS)}")
+    most_files = resource.getrlimit(resource.RLIMIT_NOFILE)[1]
+    resource.setrlimit(resource.RLIMIT_NOFILE, (most_files, most_files))
     load = arguments.load or str(Path(arguments.pipit).parent / "bench/pipit_load")
     pipit = Contender(arguments.pipit, is_pipit=True, load=load, profiles=arguments.profiles)
     rival = Contender(genuine_server(), is_pipit=False, load=load) if genuine_server() and not arguments.alone else None

@@ -32,6 +32,7 @@ TlsContext::~TlsContext() = default;
 int64_t TlsContext::not_after() const { return 0; }
 
 std::string tls_library() { return {}; }
+bool tls_signs_in_parallel() { return false; }
 std::string tls_suite_fault(std::string_view name) { return not_built(name); }
 std::string tls_curve_fault(std::string_view name) { return not_built(name); }
 std::string tls_curve_lacking(std::string_view) { return {}; }

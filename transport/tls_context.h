@@ -62,6 +62,8 @@ class TlsContext {
 
 // "mbed TLS 2.28.3", "OpenSSL 3.0.17"; empty: there is none.
 std::string tls_library();
+// False if the library locks a key while it signs, so that many threads for handshakes gain little.
+bool tls_signs_in_parallel();
 
 // Does the library know it? For errors that point at the line of a config file. Names as in
 // nats-server: "TLS_ECDHE_RSA_WITH_AES_128_GCM_SHA256", "CurveP256", "1.3". An empty result: yes;

@@ -1,15 +1,22 @@
-// TlsHandshakes: the threads on which TLS handshakes run, so that none costs a reactor its
-// milliseconds; and the bound on how many run at a time.
+// TlsHandshakes: runs the steps of TLS handshakes on threads of its own, because a signature would block a reactor for
+// milliseconds. It also decides their order, so that handshakes still finish under overload:
 //
-// A handshake takes a Place before its first step and gives it back when it is over, however it
-// ends. Each costs some 37 KiB while it lasts, so there are kMaxPending places; who finds none
-// waits in line, unread, as long as its own deadline lets it. Threads start with the first step.
-// Outlives every Place.
+// - Steps after the signature come first. Their expensive work is done, and would be lost at a timeout.
+// - The other steps run in the order of their arrival. But while the oldest has waited for kOverloaded, the newest runs first:
+//   a peer that has waited long would give up soon after its signature.
+//
+// A handshake needs about 37 KiB from its first step on, so that step waits for one of kMaxPending places. The queue has no
+// limit of its own: each connection has at most one step in it, and cancels that when it ends. Threads start on demand.
+// Any thread may call it. It outlives every Place.
 #pragma once
+#include <array>
+#include <chrono>
 #include <cstddef>
-#include <deque>
+#include <cstdint>
 #include <functional>
+#include <map>
 #include <mutex>
+#include <optional>
 #include <utility>
 
 #include "transport/worker_pool.h"
@@ -18,7 +25,9 @@ namespace pipit::net {
 
 class TlsHandshakes {
  public:
+  using Clock = std::chrono::steady_clock;
   static constexpr size_t kMaxPending = 2048;
+  static constexpr std::chrono::milliseconds kOverloaded{250};
 
   class Place {
    public:
@@ -38,27 +47,54 @@ class TlsHandshakes {
     explicit Place(TlsHandshakes* home) : home_(home) {}
     TlsHandshakes* home_ = nullptr;
   };
-  using Admitted = std::function<void(Place)>;
 
-  explicit TlsHandshakes(unsigned threads, size_t max_pending = kMaxPending)
-      : free_(max_pending), pool_(threads) {}
+  enum class Stage : uint8_t {
+    first,
+    before_signature,  // the hello was incomplete, or the server has asked for another one
+    after_signature,
+  };
+  // Called without a lock held. Only a step of Stage::first gets a Place, which its handshake keeps until it ends.
+  using Step = std::function<void(Place)>;
+  struct Ticket {
+    Stage stage;
+    uint64_t number;
+  };
+
+  // `niceness`: as for WorkerPool.
+  explicit TlsHandshakes(unsigned threads, size_t max_pending = kMaxPending, int niceness = 0)
+      : max_runners_(threads), free_(max_pending), pool_(threads, niceness) {}
   ~TlsHandshakes() { stop(); }
   TlsHandshakes(const TlsHandshakes&) = delete;
 
-  // All from any thread. `admitted` is called at once, or later on the thread that gave back a
-  // place; it must not block and not call back.
-  void enter(Admitted admitted);
-  // False: there is no thread for it, nor can one be started, so `step` is dropped.
-  [[nodiscard]] bool run(std::function<void()> step) { return pool_.try_post(std::move(step)); }
-  // Forgets the steps and the line; returns when no step runs. Then nothing starts any more.
+  // Queues `step`, which has been ready since `since`. Returns nullopt, and drops it, if there is no thread and none can be
+  // started.
+  [[nodiscard]] std::optional<Ticket> run(Stage stage, Step step,
+                                          Clock::time_point since = Clock::now());
+  // Drops the step, unless it has begun.
+  void cancel(Ticket ticket);
+  // Drops the waiting steps, and returns when none runs. Later steps are dropped without an error.
   void stop();
 
  private:
+  struct Waiting {
+    Clock::time_point since;
+    Step step;
+  };
+  using Queue = std::map<uint64_t, Waiting>;  // by the number of the ticket
+
+  Queue& queue_of(Stage stage) { return queues_[static_cast<size_t>(stage)]; }
+  std::optional<Ticket> choose();
+  void add_runner();
+  void run_steps();
   void leave();
 
-  std::mutex mutex_;
-  std::deque<Admitted> line_;
-  size_t free_;
+  const size_t max_runners_;
+  std::mutex
+      mutex_;  // protects the members below. A step may own a Place, so it is destroyed without the lock
+  std::array<Queue, 3> queues_;
+  uint64_t last_number_ = 0;
+  size_t runners_ = 0;  // calls of run_steps() that are posted or running
+  size_t free_;         // places
   bool stopping_ = false;
   WorkerPool pool_;
 };

@@ -289,6 +289,7 @@ std::string load_authorities(TlsContext::Impl& impl, const std::string& file) {
 }  // namespace
 
 std::string tls_library() { return library_name(); }
+bool tls_signs_in_parallel() { return false; }
 
 std::string tls_suite_fault(std::string_view name) {
   if (is_tls13_suite(name))

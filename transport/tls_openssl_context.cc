@@ -413,6 +413,8 @@ void set_policy(const TlsOptions& options, TlsContext::Impl& impl) {
 
 }  // namespace
 
+bool tls_signs_in_parallel() { return true; }
+
 std::string tls_library() {
   if (!ossl::load_library().empty()) return "OpenSSL";
   return std::string("OpenSSL ") + lib.OpenSSL_version(OPENSSL_VERSION_STRING);

@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <cerrno>
 #include <cstring>
+#include <optional>
 #include <utility>
 
 #include "transport/free_text.h"
@@ -11,6 +12,7 @@ namespace pipit::net {
 namespace {
 
 using Status = TlsSession::Status;
+using Stage = TlsHandshakes::Stage;
 
 constexpr char kHandshakeRecord = 0x16;
 constexpr size_t kRecordHeader = 5;
@@ -32,6 +34,14 @@ size_t whole_records(std::string_view in) {
     whole += kRecordHeader + body;
   }
   return whole;
+}
+
+// A server's first output contains its signature, or resumes a session without one, unless it is a HelloRetryRequest. That is a
+// ServerHello with a fixed random value (RFC 8446, 4.1.3).
+bool is_signed_flight(std::string_view out) {
+  constexpr size_t kRandomAt = kRecordHeader + 6;
+  constexpr std::string_view kRetryRandom = "\xCF\x21\xAD\x74\xE5\x9A\x61\x11\xBE\x1D\x8C\x02";
+  return out.size() > kRandomAt && !out.substr(kRandomAt).starts_with(kRetryRandom);
 }
 
 // What a write() may leave behind, and a few alerts.
@@ -96,9 +106,7 @@ class TlsStream::Impl final : public StreamHandler {
         state_(State::open) {
     settings_.scratch = &scratch;
   }
-  ~Impl() override {
-    if (handshake_ != nullptr) handshake_->stream = nullptr;
-  }
+  ~Impl() override { end_handshake(); }
 
   std::span<std::byte> on_alloc() override;
   void on_read(size_t n) override;
@@ -108,6 +116,7 @@ class TlsStream::Impl final : public StreamHandler {
   bool greet(std::string_view text);
   size_t write(std::span<const iovec> parts);
   bool begun() const { return begun_; }
+  bool is_working() const { return handshake_ != nullptr && handshake_->step.has_value(); }
   size_t held_bytes() const { return held_.size() - held_sent_; }
   size_t buffer_bytes() const { return text_memory(held_) + text_memory(rest_); }
   size_t unsent_bytes() const { return below_->unsent_bytes(); }
@@ -133,12 +142,16 @@ class TlsStream::Impl final : public StreamHandler {
     std::string in, out;
     Status status = Status::want_input;
     TlsHandshakes::Place place;
-    Impl* stream;  // the loop's always; null: gone
+    // These are always the loop's.
+    Impl* stream;  // null: gone
+    Stage stage = Stage::first;
+    std::optional<TlsHandshakes::Ticket> step;  // it waits, runs, or is being posted back
   };
 
   void first_byte();
   void advance();
   void stepped();
+  void end_handshake();
   void open();
   void open_plain();
   bool can_read() const { return !paused_ && !ended_; }
@@ -155,12 +168,11 @@ class TlsStream::Impl final : public StreamHandler {
   StreamHandler* handler_ = nullptr;
   std::shared_ptr<Handshake> handshake_;  // null once it is over
   std::unique_ptr<TlsSession> session_;
-  std::string rest_;  // read and not used yet: reading was paused
+  std::string rest_;  // read and not used yet: reading was paused, or a step has the input
   std::string held_;  // taken and not sent yet
   size_t held_sent_ = 0;
   State state_ = State::hello;
   bool begun_ = false;         // the peer's first byte said TLS
-  bool working_ = false;       // a step runs, or a place for the first is waited for
   bool reading_ = false;       // read_records() or resume() is at it
   bool unfinished_ = false;    // the session may give more without more input
   bool ended_ = false;         // no more will come, as the handler knows
@@ -180,6 +192,10 @@ void TlsStream::Impl::on_read(size_t n) {
                                n);
   if (state_ == State::open) return read_records(bytes);
   if (n == 0 || (state_ != State::hello && state_ != State::handshake)) return;
+  if (is_working()) {
+    if (rest_.append(bytes).size() > kMaxWireRecord) read_below(false);
+    return;
+  }
   handshake_->in.append(bytes);
   if (state_ == State::hello) first_byte();
   if (state_ == State::handshake) advance();
@@ -200,24 +216,14 @@ void TlsStream::Impl::first_byte() {
 
 // Takes the next step, if there is something to step on.
 void TlsStream::Impl::advance() {
-  if (working_ || whole_records(handshake_->in) == 0) return;
-  working_ = true;
-  read_below(false);
+  if (is_working() || whole_records(handshake_->in) == 0) return;
   const std::shared_ptr<Handshake> own = handshake_;
-  if (!own->place) {
-    settings_.handshakes->enter([own, post = settings_.post](TlsHandshakes::Place place) {
-      // A function has to be copyable, a place is not.
-      auto given = std::make_shared<TlsHandshakes::Place>(std::move(place));
-      post([own, given] {
-        if (own->stream == nullptr) return;
-        own->place = std::move(*given);
-        own->stream->working_ = false;
-        own->stream->advance();
-      });
-    });
-    return;
-  }
-  const auto step = [own, context = settings_.context, post = settings_.post] {
+  // Before the signature, reading shows that the peer has given up, and its step is skipped. After it, a peer may send its
+  // last flight with a message and hang up, and that message must still arrive.
+  if (own->stage == Stage::after_signature) read_below(false);
+  const auto step = [own, context = settings_.context,
+                     post = settings_.post](TlsHandshakes::Place place) {
+    if (place) own->place = std::move(place);
     if (own->session == nullptr) own->session = TlsSession::make(context);
     if (own->session == nullptr) {
       own->status = Status::failed;
@@ -231,21 +237,23 @@ void TlsStream::Impl::advance() {
       if (own->stream != nullptr) own->stream->stepped();
     });
   };
-  if (settings_.handshakes->run(step)) return;
-  // Whoever waits for the place gets it now, not when the peer loses patience.
-  own->place = TlsHandshakes::Place();
-  fail("cannot start a thread for TLS handshakes");
+  own->step = settings_.handshakes->run(own->stage, step);
+  if (!own->step) fail("cannot start a thread for TLS handshakes");
 }
 
 void TlsStream::Impl::stepped() {
-  working_ = false;
-  if (state_ != State::handshake) return;
+  handshake_->step.reset();
+  if (handshake_->stage != Stage::after_signature)
+    handshake_->stage =
+        is_signed_flight(handshake_->out) ? Stage::after_signature : Stage::before_signature;
+  handshake_->in += std::exchange(rest_, {});
   send_below(std::exchange(handshake_->out, {}));
   switch (handshake_->status) {
     case Status::done:
       return open();
     case Status::want_input:
       read_below(true);
+      if (state_ == State::handshake) advance();
       return;
     case Status::closed:
       return fail("the peer ended TLS");
@@ -254,12 +262,19 @@ void TlsStream::Impl::stepped() {
   }
 }
 
+// Frees the handshake's place and memory, at the latest when its running step returns.
+void TlsStream::Impl::end_handshake() {
+  if (handshake_ == nullptr) return;
+  if (handshake_->step) settings_.handshakes->cancel(*handshake_->step);
+  handshake_->stream = nullptr;
+  handshake_.reset();
+}
+
 void TlsStream::Impl::open() {
   state_ = State::open;
   session_ = std::move(handshake_->session);
   rest_ = std::move(handshake_->in);
-  handshake_->stream = nullptr;
-  handshake_.reset();
+  end_handshake();
   unfinished_ = true;
   const TlsPeer peer = session_->peer();
   if (const auto on_open = std::exchange(events_.on_open, nullptr)) on_open(&peer);
@@ -271,8 +286,7 @@ void TlsStream::Impl::open() {
 void TlsStream::Impl::open_plain() {
   state_ = State::plain;
   rest_ = std::move(handshake_->in);
-  handshake_->stream = nullptr;
-  handshake_.reset();
+  end_handshake();
   if (const auto on_open = std::exchange(events_.on_open, nullptr)) on_open(nullptr);
   if (state_ == State::plain && held_.empty() && std::exchange(starved_, false))
     handler_->on_writable();
@@ -369,6 +383,7 @@ void TlsStream::Impl::on_end(int sys_errno, uint16_t, std::string_view why) {
   ended_ = true;
   const bool early = state_ == State::hello || state_ == State::handshake;
   if (early || sys_errno != 0) state_ = State::broken;
+  end_handshake();
   events_ = {};
   handler_->on_end(sys_errno, 0, early && why.empty() ? "EOF" : why);
 }
@@ -449,12 +464,7 @@ void TlsStream::Impl::close(uint16_t code, std::string_view why) {
   free_text(held_);
   held_sent_ = 0;
   free_text(rest_);
-  if (handshake_ != nullptr) {
-    handshake_->stream = nullptr;
-    // Who waits in line is not remembered there with all that it sent.
-    if (!working_ || !handshake_->place) free_text(handshake_->in);
-    handshake_.reset();
-  }
+  end_handshake();
   below_->close(code, why);
 }
 
@@ -468,6 +478,7 @@ TlsStream::~TlsStream() = default;
 
 bool TlsStream::greet(std::string_view text) { return impl_->greet(text); }
 bool TlsStream::begun() const { return impl_->begun(); }
+bool TlsStream::is_working() const { return impl_->is_working(); }
 size_t TlsStream::write(std::span<const iovec> parts) { return impl_->write(parts); }
 size_t TlsStream::held_bytes() const { return impl_->held_bytes(); }
 size_t TlsStream::buffer_bytes() const { return impl_->buffer_bytes(); }

@@ -2,8 +2,8 @@
 // handshake is over.
 //
 // It begins before the handshake: greet() still speaks in the clear, the peer's first byte decides
-// whether this is TLS. The steps of a handshake run on TlsHandshakes; what the peer sends meanwhile
-// is not read. Then start()'s handler learns of it by on_open and sees plain bytes only. Where TLS
+// whether this is TLS. The steps of a handshake run on TlsHandshakes; one that still waits when the
+// stream ends is skipped. Then start()'s handler learns of it by on_open and sees plain bytes only. Where TLS
 // comes first or after an INFO is the caller's business: it greets or it does not.
 //
 // Out: everything of one write() goes into records of up to 16 KiB, and up to kBatch of records
@@ -79,6 +79,8 @@ class TlsStream final : public ByteStream {
   // Says `text` in the clear. False, and nothing is said: the peer has begun TLS already.
   bool greet(std::string_view text);
   bool begun() const;  // as of on_hello
+  // True while a step of the handshake waits or runs.
+  bool is_working() const;
 
   // Before on_open it takes nothing; the handler gets no bytes, only on_end() if the peer goes away
   // or the handshake fails.

@@ -20,6 +20,8 @@ class WorkerPool {
  public:
   using Clock = std::chrono::steady_clock;
   using Task = std::function<void()>;
+  // For pools that may occupy all CPUs, and must not delay the event loops.
+  static constexpr int kBelowEventLoops = 5;
 
   // `niceness`: the nice value of the threads; 0 leaves it as it is.
   explicit WorkerPool(size_t max_threads = 1, int niceness = 0)

@@ -12,8 +12,6 @@ namespace pipit {
 namespace {
 
 constexpr size_t kMaxAccepted = 100'000, kMaxDenied = 10'000;
-// The hashing threads may occupy all CPUs, and must not delay the reactors.
-constexpr int kNiceness = 5;
 
 size_t fingerprint_of_hash(const Secret& secret) {
   return std::hash<std::string>()(secret.token.empty() ? secret.password : secret.token);
@@ -22,7 +20,8 @@ size_t fingerprint_of_hash(const Secret& secret) {
 }  // namespace
 
 AuthWorker::AuthWorker(size_t threads)
-    : pool_(threads != 0 ? threads : std::max(std::thread::hardware_concurrency(), 1U), kNiceness) {
+    : pool_(threads != 0 ? threads : std::max(std::thread::hardware_concurrency(), 1U),
+            net::WorkerPool::kBelowEventLoops) {
   fill_random(salt_.data(), salt_.size());
 }
 

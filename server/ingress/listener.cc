@@ -7,13 +7,12 @@
 #include <vector>
 
 #include "server/accounts/abuse_address.h"
+#include "server/buffers/budget/limit_sizes.h"
 #include "server/config/config_origins.h"
 #include "transport/platform/error.h"
 
 namespace pipit {
 namespace {
-
-constexpr uint32_t kMaxHandshakeThreads = 4;
 
 // The response to plain HTTP on an HTTPS port, the same as in Go's server.
 constexpr std::string_view kPlainHttpAnswer =
@@ -27,6 +26,19 @@ std::string accept_error_line(WayIn way, const std::string& what) {
                            : way.protocol == Protocol::leaf ? "Leafnode"
                                                             : "Client";
   return std::string("Temporary ") + kind + " Accept Error(" + what + "), closing";
+}
+
+std::unique_ptr<net::TlsHandshakes> make_handshakes(const Options& options) {
+  constexpr uint32_t kThreadsWithLockedKeys = 4;
+  const uint32_t reactors = std::max<uint32_t>(options.reactors, 1);
+  if (!net::tls_signs_in_parallel())
+    return std::make_unique<net::TlsHandshakes>(std::min(reactors, kThreadsWithLockedKeys));
+  // The option `reactors` may exceed what memory_limit would choose.
+  const size_t threads =
+      sizes::kReactors.within(static_cast<uint64_t>(options.memory_limit), reactors);
+  return std::make_unique<net::TlsHandshakes>(static_cast<unsigned>(threads),
+                                              net::TlsHandshakes::kMaxPending,
+                                              net::WorkerPool::kBelowEventLoops);
 }
 
 }  // namespace
@@ -154,9 +166,7 @@ Result<void> Listeners::load_certificates(const Options& options) {
     loaded[i] = std::move(context).value();
     add_expiries(tls, all_[i].name(), expiries);
     // A reload cannot switch TLS on, so this happens before the reactors run.
-    if (handshakes_ == nullptr)
-      handshakes_ = std::make_unique<net::TlsHandshakes>(
-          std::clamp<uint32_t>(options.reactors, 1, kMaxHandshakeThreads));
+    if (handshakes_ == nullptr) handshakes_ = make_handshakes(options);
   }
   const std::lock_guard lock(mutex_);
   for (size_t i = 0; i < all_.size(); ++i) all_[i].tls_.swap(loaded[i]);

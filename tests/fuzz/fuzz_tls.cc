@@ -34,7 +34,7 @@ struct Input {
 };
 
 void settle(TlsPair& pair) {
-  while (pair.opens == 0 && pair.handler.ends == 0 && !pair.below->reading())
+  while (pair.opens == 0 && pair.handler.ends == 0 && pair.stream->is_working())
     require(pair.loop.posted.run_next());
 }
 

@@ -37,7 +37,7 @@ test('server', server_tests, suite: ['fast', 'unit', 'threads'])
 if tls_found
   tls_tests_lib = static_library('tls_tests', 'config_tls_test.cc', '../transport/tls_files_test.cc',
     '../transport/tls_certificate_test.cc', '../transport/tls_crypto_test.cc', 'password_hash_test.cc',
-    '../transport/tls_policy_test.cc', '../transport/tls_session_client_test.cc',
+    '../transport/tls_overload_test.cc', '../transport/tls_policy_test.cc', '../transport/tls_session_client_test.cc',
     '../transport/tls_signature_test.cc', '../transport/tls_stream_test.cc', include_directories: build_root,
     dependencies: [test_main, test_support, tls_client, server_without_tls, threads], override_options: light)
   foreach name, library : tls_libraries

@@ -111,7 +111,7 @@ struct TlsPair {
     for (;;) {
       client.handshake();
       if (pass(piece)) continue;
-      if (opens > 0 || handler.ends > 0 || below->reading()) return;
+      if (opens > 0 || handler.ends > 0 || !stream->is_working()) return;
       if (!loop.posted.run_next()) return;  // a step runs
     }
   }

@@ -511,10 +511,10 @@ TEST_CASE("who stops in the middle keeps a place until closed, then the next has
   TlsPair stuck(loop, context), next(loop, context);
   stuck.client.handshake();
   stuck.pass();
-  while (!stuck.below->reading()) REQUIRE(loop.posted.run_next());  // the server's flight is out
+  while (stuck.stream->is_working()) REQUIRE(loop.posted.run_next());  // the server's flight is out
   next.client.handshake();
   next.pass();
-  CHECK_FALSE(next.below->reading());
+  CHECK(next.stream->is_working());
   CHECK(loop.posted.empty());
   stuck.stream->close(0, {});
   CHECK(succeeds(next));

@@ -95,7 +95,7 @@ TEST_CASE("a flight may be cut anywhere, also a few bytes into a record") {
     TlsPair pair(loop, asked, settings);
     pair.client.handshake();
     pair.pass();
-    while (!pair.below->reading()) REQUIRE(loop.posted.run_next());
+    while (pair.stream->is_working()) REQUIRE(loop.posted.run_next());
     pair.client.feed(std::exchange(pair.below->written(), {}));
     pair.client.handshake();
     const std::string flight = pair.client.take();
@@ -103,7 +103,7 @@ TEST_CASE("a flight may be cut anywhere, also a few bytes into a record") {
     const size_t cut = 5 + (static_cast<size_t>(length(3)) << 8 | length(4)) + behind;
     REQUIRE(cut < flight.size());
     pair.below->feed(std::string_view(flight).substr(0, cut));
-    while (!pair.below->reading()) REQUIRE(loop.posted.run_next());
+    while (pair.stream->is_working()) REQUIRE(loop.posted.run_next());
     pair.below->feed(std::string_view(flight).substr(cut));
     pair.exchange();
     CHECK(pair.opens == 1);
@@ -119,7 +119,7 @@ TEST_CASE("what the client sends together with the end of its handshake is not l
   SSL_SESSION_free(ticket);
   pair.client.handshake();
   pair.pass();
-  while (!pair.below->reading()) REQUIRE(loop.posted.run_next());
+  while (pair.stream->is_working()) REQUIRE(loop.posted.run_next());
   pair.client.feed(std::exchange(pair.below->written(), {}));
   REQUIRE(pair.client.handshake());  // resumed: the last word is the client's
   pair.client.write("at once");
@@ -401,7 +401,7 @@ TEST_CASE("a stream may be closed or dropped while its handshake runs elsewhere"
     auto pair = std::make_unique<TlsPair>(loop, context());
     pair->client.handshake();
     pair->below->feed(pair->client.take());
-    CHECK_FALSE(pair->below->reading());
+    CHECK(pair->stream->is_working());
     if (i % 2 == 0) pair->stream->close(0, {});
     pair.reset();
   }

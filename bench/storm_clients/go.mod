@@ -1,0 +1,3 @@
+module storm_clients
+
+go 1.21
