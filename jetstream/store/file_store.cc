@@ -413,6 +413,7 @@ Result<Receipt> FileStore::append_group(StreamId id, std::span<const NewMessage>
       (health_.is_on_reserve() || batch.bytes.size() + size > kMessagesOnReserveBytes))
     batch.spares_reserve = true;
   const Mark mark{batch, state_.streams.at(id), next_ticket_, records_};
+  const bool wanted_sync = batch.wants_sync;
   std::optional<Mark> timers_mark;
   if (timers != nullptr)
     timers_mark.emplace(batch, state_.streams.at(timers->id), next_ticket_, records_);
@@ -457,6 +458,7 @@ Result<Receipt> FileStore::append_group(StreamId id, std::span<const NewMessage>
   if (!over || is_trial) {
     return_to(mark, batch, stream);
     if (timers_mark) return_to(*timers_mark, batch, *timers);
+    batch.wants_sync = wanted_sync;
     if (over) return Receipt{std::max(last_evicted, over.value())};
     const Errc code = over.error().code;
     if (patience == Patience::wait || (code != Errc::timeout && code != Errc::io))
