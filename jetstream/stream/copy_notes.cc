@@ -134,7 +134,7 @@ class CopyNotes::Backlog final : public CopyBacklog {
         name_(setup.name()),
         created_ns_(setup.created_ns),
         last_inherited_(last_inherited),
-        inherited_seq_(store_.state_now(id_).value_or({}).last_seq) {}
+        inherited_(store_.state_now(id_).value_or({})) {}
 
   // 0 if there is no such stream. A failed write can undo its creation.
   store::StreamId notes() const { return internal_.find(id_, kCopiesKind); }
@@ -228,8 +228,11 @@ class CopyNotes::Backlog final : public CopyBacklog {
     auto found = store_.read(id_, original.seq);
     if (found.has_failed()) return found.error();
     // If the append has failed, another message may have the sequence.
-    if (found.is_found() ? found.value().ts_ns != original.ts_ns
-                         : original.seq > (is_inherited ? inherited_seq_ : committed_seq())) {
+    // After a power failure, a stream may skip the sequences of messages that it has not stored.
+    const bool is_beyond_end =
+        is_inherited ? original.seq > inherited_.last_seq || original.ts_ns > inherited_.last_ts_ns
+                     : !found.is_found() && original.seq > committed_seq();
+    if (found.is_found() ? found.value().ts_ns != original.ts_ns : is_beyond_end) {
       batch.count(0);
       return {};
     }
@@ -260,8 +263,8 @@ class CopyNotes::Backlog final : public CopyBacklog {
   const store::StreamId id_;
   const std::string name_;
   const int64_t created_ns_;
-  const uint64_t last_inherited_;  // the notes up to this one are from earlier runs
-  const uint64_t inherited_seq_;   // the stream's last sequence after those runs
+  const uint64_t last_inherited_;       // the notes up to this one are from earlier runs
+  const store::StreamState inherited_;  // of the stream after those runs
 };
 
 CopyNotes::~CopyNotes() { end_backlog(); }
