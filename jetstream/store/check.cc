@@ -62,7 +62,7 @@ class Checker {
     if (!names) return names.take_error();
     names_ = {names.value().begin(), names.value().end()};
     PIPIT_TRY(check_checkpoint());
-    for (const auto& [id, stream] : state_.streams) configs_[id] = stream->settings.config;
+    for (const auto& [id, stream] : state_.streams) note_definition(id, stream->settings);
     report_.segments = state_.segments.size();
     const std::vector<std::shared_ptr<Segment>> segments = state_.segments;
     // The active segment comes first, because it says which messages of the others were erased.
@@ -140,7 +140,7 @@ class Checker {
       const bool is_good = scan.parsed().body_good;
       if (StreamSettings settings; record.kind == RecordKind::stream_put && is_good &&
                                    decode_settings(record.payload, settings))
-        configs_[record.stream] = std::move(settings.config);
+        note_definition(record.stream, settings);
       if (record.kind == RecordKind::stream_drop) {
         undefined_.erase(record.stream);
         configs_.erase(record.stream);
@@ -172,12 +172,23 @@ class Checker {
                       : "its header is damaged: messages may be lost");
     else if (end.is_torn)
       tell(Finding::Kind::note, name,
-           "the log ends with an incomplete write, which is normal after a power failure; the next "
-           "start discards it");
+           std::string("the log ends with an incomplete write, which is normal after a power "
+                       "failure; the next "
+                       "start discards it") +
+               (segment.syncs_always && !has_async_stream_
+                    ? ""
+                    : ". Acknowledged messages may be lost if the previous run used persist_mode "
+                      "async or a timed sync_interval"));
     else if (!scan.whole_tail())
       tell(Finding::Kind::note, name,
            "the last batch is incomplete, which is normal after a kill or a power failure");
     return {};
+  }
+
+  void note_definition(StreamId id, const StreamSettings& settings) {
+    configs_[id] = settings.config;
+    // Internal streams are async, too. Only the configuration of a client's stream is a JSON object.
+    has_async_stream_ |= settings.async && settings.config.starts_with('{');
   }
 
   Result<void> check_sealed(const std::shared_ptr<Segment>& segment) {
@@ -400,7 +411,8 @@ class Checker {
   Vfs& vfs_;
   const bool repair_;
   const MakeDefinition& make_;
-  std::set<StreamId> undefined_;             // streams with messages in the active segment
+  std::set<StreamId> undefined_;  // streams with messages in the active segment
+  bool has_async_stream_ = false;
   std::map<StreamId, std::string> configs_;  // of the streams that exist after the active segment
   std::map<StreamId, SequenceSet> erased_;   // by records of the active segment
   CheckReport report_;
