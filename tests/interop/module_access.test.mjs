@@ -9,7 +9,7 @@ import { test } from "node:test";
 import { eventually, kTimeLimitMs } from "./deadline.mjs";
 import { Doors, kPrivateRooms } from "./module_doors.mjs";
 import { tokenFor } from "./module_site.mjs";
-import { importPackage, MemoryStorage, World } from "./module_world.mjs";
+import { importPackage, interrupt, MemoryStorage, World } from "./module_world.mjs";
 
 const { Latest, Pipit, PipitProvider, Y } = await importPackage();
 const numbers = (count, first = 0) => Array.from({ length: count }, (_, index) => String(first + index));
@@ -74,6 +74,20 @@ test("renew() starts what was refused, and a withdrawn permission ends on the sa
   await ann.renew();
   await eventually(() => room.texts.length === 3);
   deepEqual([room.texts, ann.errors.length, line.connections], [["old", "new", "secret"], 10, 1]);
+});
+
+test("a feed finishes loading if a renewal grants its room while the refusal is in transit", async (t) => {
+  const { doors, line, ann } = await start(t, [], {}), latest = new Latest(ann, "chat.a");
+  const subscribed = interrupt(ann, (command) => /^SUB .*AFTER/.test(command), () => line.holdAnswers());
+  t.after(latest.watch(() => {}));
+  await subscribed;
+  doors.permitted.add("a");
+  const renewed = ann.renew();
+  await eventually(() => ann.state.user.claims.rooms.length > 0);
+  line.releaseAnswers();
+  await renewed;
+  await eventually(() => latest.isLoaded);
+  deepEqual([latest.error, ann.errors], [undefined, []]);
 });
 
 test("renew() resolves for an unchanged token, and rejects if the service fails or refuses", async (t) => {

@@ -237,7 +237,8 @@ export class History {
       // An older server finds the number malformed, and gives a user with restricted permissions no reason.
       const mayBeOlder = wantsMark() && !this.#serverMarks && /("|: a number or the subject is missing)'?$/.test(error.message);
       const startsAtTime = !this.#position && this.#since !== undefined;
-      if (mayBeOlder && !startsAtTime) {
+      const isOutdated = isForbidden(error) && login !== session.login;  // without the marker, a feed that is now permitted could not load
+      if (mayBeOlder && !startsAtTime && !isOutdated) {
         this.#serverMarks = false;
         this.#subscribe(session);
       } else if (await this.gate.refused(error, session, login, () => turn === this.#turn, mayBeOlder ? ` (${kSinceUnsupported})` : "")) {
