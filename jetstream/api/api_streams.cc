@@ -225,6 +225,7 @@ ApiOutcome Api::stream_purge(ApiCall& call) {
     const auto earlier = stream->store->state_now(stream->id);
     stream->note_edit();
     const auto purged = stream->store->purge(stream->id, filter, request.seq, request.keep);
+    stream->note_edit();  // the purge may include messages that were stored meanwhile
     if (!purged) return purged.error();
     count = purged.value().seq;
     if (stream->memory_store != nullptr) (void)stream->memory_store->forget_ids(stream->id);

@@ -430,8 +430,9 @@ void HistorySource::confirm_readers() {
       HistoryReader& reader = *unconfirmed_.extract(unconfirmed_.begin()).value().second;
       reader.is_confirmed = true;
       reader.catch_up = {};
-      if (reader.step != Step::live) continue;  // it will read again anyway
-      leave_live(reader);
+      // A running read may have begun before the copy caught up. In the other steps, a new read follows anyway.
+      if (reader.step != Step::live && reader.step != Step::reading) continue;
+      if (reader.step == Step::live) leave_live(reader);
       queue(reader);
     }
     copy_wait_.reset();
