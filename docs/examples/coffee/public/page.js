@@ -76,7 +76,8 @@ const forbidden = (other) => [
 
 function attempt([title, act]) {
   const outcome = make("output"), show = (className, textContent) => Object.assign(outcome, { className, textContent });
-  const onclick = () => act().then(() => show("", "The server allowed it!"), (error) => show("refused", error.message));
+  // The first sentence is the server's. The SDK adds advice for developers.
+  const onclick = () => act().then(() => show("", "The server allowed it!"), (error) => show("refused", error.message.split(". ")[0]));
   return make("li", {}, make("button", { onclick }, title), outcome);
 }
 
