@@ -175,7 +175,7 @@ ROWS = {
     "load-rate": Row("million messages a second with the defaults", lambda each: at_full_load(each, "per_second") / 1e6),
     "load-ratio": Row("throughput with two reactors, over one",
                       lambda each: at_full_load(each, "per_second", 2) / at_full_load(each, "per_second", 1)),
-    **{f"light-{name}-{cpus}": Row(f"{cpus} CPUs, light load: {what}", functools.partial(light_figure, cpus, index))
+    **{f"light-{name}-{cpus}": Row(f"light load, CPUs: {cpus}; {what}", functools.partial(light_figure, cpus, index))
        for index, (name, what) in enumerate([("cpu", "CPU time of a delivery, µs"), ("wake-ups", "wake-ups for a delivery")])
        for cpus in (1, 4, 16, 64)},
     "memory-idle": Row(f"{MANY_CPUS} CPUs: idle, MB", idle_mb),

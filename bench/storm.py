@@ -7,8 +7,8 @@ Each server runs on one core with its default timeouts, and the clients on anoth
 client has its own bearer JWT, and waits 20 s for its login; a TCP client waits 2 s. After a failure, a client retries within
 2 to 3 s. nats-server is the one in $NATS_SERVER, else the first on PATH. It needs Go and the command `openssl`.
 
-"Cost" is the server's CPU time for each client, as a multiple of its CPU time if clients connect four at a time. Nearly all
-of it is signatures. "Latency" is the 99th percentile of the round trips of a client that stays connected.
+"Cost" is the server's CPU time for each client, as a multiple of its CPU time if clients connect four at a time. It
+approximates the signatures for each client. "Latency" is the 99th percentile of the round trips of a client that stays connected.
 """
 
 import argparse
