@@ -235,6 +235,7 @@ fold_code = optimised and cxx.get_id() == 'clang' and cxx.get_linker_id() == 'ld
 # A crash report names the build id, which identifies the symbol file.
 build_id = host_machine.system() == 'linux' ? cxx.get_supported_link_arguments('-Wl,--build-id=sha1') : []
 
+subdir('server/pch')
 subdir('protocol')
 subdir('transport')
 subdir('server/router')

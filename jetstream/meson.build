@@ -17,11 +17,11 @@ foreach folder : ['runtime', 'config', 'formats', 'setup', 'read', 'consumer', '
 endforeach
 jetstream_needs = [protocol, store, archive]
 jetstream_libs = []
-foreach name, unit : {'writing': [js_writing, for_speed], 'reading': [js_reading, for_speed],
-                      'requests': [js_requests, for_size], 'cold': [js_cold, for_size],
-                      'storage': [files('storage.cc'), for_size_with_exceptions]}
-  jetstream_libs += static_library('pipit_jetstream_' + name, unit[0], cpp_args: '-Wconversion', kwargs: unit[1],
-    dependencies: [jetstream_needs, simdjson])
+foreach name, unit : {'writing': [js_writing, 'speed'], 'reading': [js_reading, 'speed'],
+                      'requests': [js_requests, 'size'], 'cold': [js_cold, 'size'],
+                      'storage': [files('storage.cc'), 'size_with_exceptions']}
+  jetstream_libs += static_library('pipit_jetstream_' + name, unit[0], cpp_args: '-Wconversion',
+    kwargs: get_variable('for_' + unit[1]), dependencies: [jetstream_needs, simdjson, shared_pch['jetstream'][unit[1]]])
 endforeach
 jetstream = declare_dependency(link_with: jetstream_libs, include_directories: [build_root, public_headers],
   dependencies: jetstream_needs)

@@ -8,6 +8,7 @@ core_root = files('connected_clients.cc', 'drive.cc', 'reactor_loop.cc', 'server
 config_sources = []
 client_fast = []
 client_cold = []
+client_tools = []  # what only programs use: the object store, services and job queues
 c_api_sources = []
 parts_fast = []  # of the parts jetstream, http and leaf
 jetstream_host_cold = []
@@ -28,34 +29,41 @@ endforeach
 
 server_needs = [protocol, transport_without_tls, router, jetstream, threads]
 server_libs = []
+library_only_libs = []  # the broker does not need these, so `./dev run` does not compile them
 # The fast ones come first, because the linker takes the first copy of a template.
 foreach name, unit : {
-    'nats_fast': [nats_fast, for_speed],
-    'core_fast': [core_fast, for_speed],
-    'client_fast': [client_fast, for_speed_with_exceptions],
-    'parts_fast': [parts_fast, for_speed],
-    'mqtt_fast': [mqtt_fast, for_speed],
-    'core_cold': [core_cold, for_size],
-    'config': [config_sources, for_size],
-    'client_cold': [client_cold, for_size],
-    'jetstream_host': [jetstream_host_cold, for_size],
-    'mqtt_cold': [mqtt_cold, for_size],
-    'web_cold': [web_cold, for_size],
-    'leaf_cold': [leaf_cold, for_size],
-    'monitor': [monitor_cold, for_size],
-    'tokens': [tokens_cold, for_size],
-    'c_api': [c_api_sources, for_size],
-    'core_root': [core_root, for_size_with_exceptions],
+    'nats_fast': [nats_fast, 'speed'],
+    'core_fast': [core_fast, 'speed'],
+    'client_fast': [client_fast, 'speed_with_exceptions'],
+    'parts_fast': [parts_fast, 'speed'],
+    'mqtt_fast': [mqtt_fast, 'speed'],
+    'core_cold': [core_cold, 'size'],
+    'config': [config_sources, 'size'],
+    'client_cold': [client_cold, 'size'],
+    'jetstream_host': [jetstream_host_cold, 'size'],
+    'mqtt_cold': [mqtt_cold, 'size'],
+    'web_cold': [web_cold, 'size'],
+    'leaf_cold': [leaf_cold, 'size'],
+    'monitor': [monitor_cold, 'size'],
+    'tokens': [tokens_cold, 'size'],
+    'client_tools': [client_tools, 'size'],
+    'c_api': [c_api_sources, 'size'],
+    'core_root': [core_root, 'size_with_exceptions'],
     # An object of its own, as it names all parts.
-    'built_parts': [files('parts/built_parts.cc'), for_size],
+    'built_parts': [files('parts/built_parts.cc'), 'size'],
   }
   if unit[0].length() > 0
-    server_libs += static_library('pipit_' + name, unit[0], kwargs: unit[1],
-      dependencies: [server_needs, libcrypt, libmd, sodium])
+    library = static_library('pipit_' + name, unit[0], kwargs: get_variable('for_' + unit[1]),
+      dependencies: [server_needs, libcrypt, libmd, sodium, shared_pch['server'][unit[1]]])
+    if name in ['client_tools', 'c_api']
+      library_only_libs += library
+    else
+      server_libs += library
+    endif
   endif
 endforeach
 subdir('process')
 server_without_tls = declare_dependency(link_with: [process_lib, process_platform_libs, server_libs],
   include_directories: [build_root, public_headers],
   dependencies: [protocol, transport_without_tls, router, threads])
-server = declare_dependency(dependencies: [server_without_tls, tls_of_library])
+server = declare_dependency(link_with: library_only_libs, dependencies: [server_without_tls, tls_of_library])

@@ -7,7 +7,7 @@ numbers = meson.project_version().split('.')
 soversion = numbers[0] + '.' + numbers[1]
 
 library_parts = [protocol_lib, protocol_cold_lib, platform_libs, transport_lib, transport_cold_lib, ws_lane_lib,
-                 router_lib, server_libs, tls_of_library_lib]
+                 router_lib, server_libs, library_only_libs, tls_of_library_lib]
 library_needs = [libuv, simdjson, libmd, lz4, snappy, wslay, zlib, libcrypt, sodium, threads] + mbedtls
 library_needs += system_libraries
 if get_option('default_library') != 'shared'

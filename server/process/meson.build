@@ -24,5 +24,6 @@ commit_lib = static_library('pipit_commit', commit_source, include_directories: 
 adjust_options_lib = static_library('pipit_adjust_options', 'adjust_options.cc', include_directories: build_root,
   implicit_include_directories: false, build_by_default: not meson.is_subproject())
 process_lib = static_library('pipit_process', process_sources, kwargs: for_size,
-  dependencies: [server_needs, sodium], link_with: [commit_lib, adjust_options_lib, process_platform_libs, server_libs],
+  dependencies: [server_needs, sodium, shared_pch['server']['size']],
+  link_with: [commit_lib, adjust_options_lib, process_platform_libs, server_libs],
   build_by_default: not meson.is_subproject())

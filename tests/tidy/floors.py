@@ -81,7 +81,7 @@ FLOORS = (
 # For a folder, the rows of its subfolders, the highest first. "." stands for the files directly in the folder.
 # A subfolder may include only itself and the rows below it, so the subfolders of one row do not include each other.
 ROWS = {
-    "server/": ("process c_api", "parts", ".", "monitor", "nats", "jetstream_host", "client", "ingress",
+    "server/": ("pch", "process c_api", "parts", ".", "monitor", "nats", "jetstream_host", "client", "ingress",
                 "auth", "broker dial", "config", "accounts https", "buffers threads crypto files", "router",
                 "include"),
     "server/client/": ("object_store service", "key_value streams remote", ".", "js_api"),
@@ -99,8 +99,8 @@ BRINGS = {"mqtt": ("jetstream",), "history": ("jetstream",), "outbox": ("leaf", 
           "fronts": ("leaf", "history", "presence", "jetstream")}
 # These may include every part. The commands of the binary among them are compiled only with their parts.
 ABOVE_PARTS = ("server/parts/built_parts.", "server/process/backup_file.", "server/process/check_store.cc",
-               "server/process/export_backup.cc", "server/process/import_store.cc", "server/package/", "tests/", "bench/",
-               "docs/")
+               "server/process/export_backup.cc", "server/process/import_store.cc", "server/package/", "server/pch/",
+               "tests/", "bench/", "docs/")
 # Headers that every part may include, because using them links nothing of their own part.
 BETWEEN_PARTS = ("jetstream/runtime/host.h", "server/parts/history/history.h")
 # Other includes between parts, each with the reason why every build still links.

@@ -1,1 +1,1 @@
-client_cold += files('content.cc', 'download.cc', 'object_store.cc', 'store_format.cc', 'transfer.cc', 'upload.cc')
+client_tools += files('content.cc', 'download.cc', 'object_store.cc', 'store_format.cc', 'transfer.cc', 'upload.cc')

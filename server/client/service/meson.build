@@ -1,1 +1,1 @@
-client_cold += files('discovery.cc', 'service.cc', 'service_names.cc', 'service_state.cc')
+client_tools += files('discovery.cc', 'service.cc', 'service_names.cc', 'service_state.cc')
