@@ -51,14 +51,15 @@ def checksum(command: list[str], rule: str) -> str:
 
 
 def main(header: str, output: str, depfile: str) -> int:
-    command = [*command_for(output), "-x", "c++-header", header]
+    flags = command_for(output)
+    command = [*flags, "-x", "c++-header", header]
     listed = subprocess.run([*command, "-M", "-MQ", output], check=False, stdout=subprocess.PIPE, text=True)
     if listed.returncode != 0:
         return listed.returncode
     Path(depfile).write_text(f"{listed.stdout.rstrip()} {DATABASE}\n", encoding="utf-8")
 
     # Meson rewrites the database at every reconfiguration. An untouched output then spares the units a rebuild.
-    expected, recorded = checksum(command, listed.stdout), Path(output + ".sum")
+    expected, recorded = checksum(flags, listed.stdout), Path(output + ".sum")
     if Path(output).exists() and recorded.exists() and recorded.read_text(encoding="utf-8") == expected:
         return 0
     recorded.unlink(missing_ok=True)

@@ -25,6 +25,10 @@ if node.found() and not sanitized
     args: [node_tools / 'typescript/bin/tsc', '--project', files('page/tsconfig.json')])
 endif
 clang = find_program('clang++', required: false)
+if clang.found() and not sanitized and find_program('ccache', required: false).found()
+  test('precompiled headers', python, args: [files('precompile_test.py'), clang.full_path()], env: python_env, timeout: 120,
+    suite: 'process')
+endif
 if clang.found() and not sanitized and tls_found and wslay.found()
   test('includes finds faults', python, args: [files('includes_test.py'), clang.full_path()],
     env: python_env, suite: ['tidy', 'deep'])
