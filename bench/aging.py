@@ -16,6 +16,7 @@ from tests.support.nats_client import NatsClient
 MESSAGES_OF_SUBJECT = 2000
 ACKS_OF_CONSUMER = 400
 INFOS = 40
+WARM_UP_INFOS = 10  # not measured: the first requests also pay for counting the subjects
 
 
 def cpu_ns(server: Running, work: Callable[[], object]) -> int:
@@ -51,8 +52,8 @@ def stream_info(server: Running, subjects: int) -> Run:
             ask(client, "$JS.API.STREAM.MSG.DELETE.S", json.dumps({"seq": seq, "no_erase": True}).encode())
         time.sleep(1)  # for the indexes of the last segments
 
-        def ask_all() -> None:
-            for number in range(INFOS):
+        def ask_all(numbers: range) -> None:
+            for number in numbers:
                 inbox = client.new_inbox()
                 client.publish("$JS.API.STREAM.INFO.S", reply=inbox)
                 for each in range(3):
@@ -61,7 +62,8 @@ def stream_info(server: Running, subjects: int) -> Run:
                 if b'"num_subjects"' not in (answer := client.answer(inbox).data):
                     raise Failure(f"STREAM.INFO: {answer!r}")
 
-        return {"info_ms": cpu_ns(server, ask_all) / 1e6 / INFOS}
+        ask_all(range(WARM_UP_INFOS))
+        return {"info_ms": cpu_ns(server, lambda: ask_all(range(WARM_UP_INFOS, WARM_UP_INFOS + INFOS))) / 1e6 / INFOS}
 
 
 def consumer_start(server: Running, consumers: int) -> Run:

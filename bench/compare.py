@@ -54,6 +54,7 @@ from bench.storage import disk_bytes, many_sources
 
 ROOT = Path(__file__).resolve().parent.parent
 LOAD_SECONDS = 100
+BELOW_FLOOR = 0.9  # a median latency below this share of the floor's shows that the machine was disturbed
 QUICK_SHRINK = 20  # --quick divides the sizes of buckets and the like by this
 # By flag: the scenarios that it measures, and the function that writes only their figures.
 PARTS = {"storage": (STORAGE_SCENARIOS, write_storage), "unpinned": (UNPINNED_SCENARIOS, write_unpinned),
@@ -213,6 +214,11 @@ def chosen(arguments: argparse.Namespace, figures: Figures) -> list[Scenario]:
     return scenarios if arguments.only or not arguments.source else []
 
 
+def beats_floor(figures: Figures, name: str) -> bool:
+    ours, floor = (figures.median(name, server, "p50_us") for server in (PIPIT, FLOOR))
+    return ours is not None and floor is not None and ours < BELOW_FLOOR * floor
+
+
 def main() -> int:
     parser = argument_parser()
     arguments = parser.parse_args()
@@ -250,6 +256,8 @@ def main() -> int:
     failed = [(name, server) for name, runs in figures.runs.items() for server in runs if figures.error(name, server)]
     for name, server in failed:
         print(f"FAILED {name}, {server}: {figures.error(name, server)}")
+    if disturbed := [name for name in figures.runs if beats_floor(figures, name)]:
+        print(f"Pipit beat the floor, so measure these again: --only '^({'|'.join(disturbed)})$'")
     if is_whole or arguments.source:
         write_pages(figures, arguments.root)
     elif part:

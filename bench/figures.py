@@ -19,8 +19,8 @@ def is_noisy(run: Run) -> bool:
 
 
 def digits(value: float) -> str:
-    """Three significant ones."""
-    rounded = float(f"{value:.3g}")
+    """Two significant digits: runs on a shared machine differ in the second."""
+    rounded = float(f"{value:.2g}")
     return f"{rounded:,.0f}" if rounded >= 100 else f"{rounded:g}"
 
 

@@ -85,6 +85,18 @@ def a_failure_loses_nothing():
         equal(tree.runs()["pubsub-16"], first)
 
 
+def runs_that_beat_the_floor_are_named():
+    def latencies(ours, floor):
+        return {"Pipit": [{"p50_us": ours}], "nats-server": [{"p50_us": 1234}], "floor": [{"p50_us": floor}]}
+
+    with Tree() as tree:
+        runs = {"rr1-16": latencies(40, 50), "js-synced1-128": latencies(49, 50)}
+        tree.figures.write_text(json.dumps({"conditions": "Invented.", "runs": runs}))
+        said = tree.compare("--from", tree.figures)
+        check("measure these again: --only '^(rr1-16)$'" in said, said)
+        check("| `rr1-16`, `p50_us` | 40 | 1,200 |" in said, said)
+
+
 def storage_tables_are_written_alone():
     def without_them(pages):
         return [re.sub(r"(?s)<!--bench:(disk|sources)-->.*?<!--end-->", "", page) for page in pages]
@@ -148,6 +160,7 @@ def bad_arguments_are_named():
 if __name__ == "__main__":
     tap([("pages and chart are written from saved figures", pages_come_from_saved_figures),
          ("a failed scenario leaves the others, and is measured again", a_failure_loses_nothing),
+         ("runs that beat the floor are named, and figures have two digits", runs_that_beat_the_floor_are_named),
          ("the tables of storage are written alone", storage_tables_are_written_alone),
          ("the figures on all cores are written alone", unpinned_figures_are_written_alone),
          ("the figures of a site are written alone", site_figures_are_written_alone),
