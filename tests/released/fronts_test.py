@@ -149,13 +149,19 @@ def unsent_messages_and_backups_are_read() -> None:
         run_page("page-5.mts", server)
 
 
+def gaps_and_unsent_increments_are_read() -> None:
+    with unpacked("store-2-rollups") as folder, documents_server(folder) as server:
+        run_page("page-6.mts", server)
+
+
 if __name__ == "__main__":
     if sys.argv[2:]:
         tap([("page.mts runs with the module for pages", a_released_page_runs),
              ("page-2.mts runs, and opens the stored document", a_released_document_opens),
              ("page-3.mts runs, and opens the compacted documents", compacted_documents_open),
              ("page-4.mts runs, and stores its login and its paused edits", logins_and_paused_edits_are_stored),
-             ("page-5.mts runs, and reads unsent messages and a backup", unsent_messages_and_backups_are_read)])
+             ("page-5.mts runs, and reads unsent messages and a backup", unsent_messages_and_backups_are_read),
+             ("page-6.mts runs, and reads gaps and unsent increments", gaps_and_unsent_increments_are_read)])
     else:
         tap([("store-2-fronts opens whole: without the hub, at a new front, and together", stores_open_whole),
              ("a front has its subjects, fields and metrics", a_front_answers)], at_once=2)
