@@ -73,6 +73,25 @@ def is_compatible():
     assert macros[0] <= macros[1], f"changed macros: {macros[0] - macros[1]}"
 
 
+def pointer_errors(root: Path) -> str:
+    """Assigns each released function to a pointer of its released type. abidiff ignores a changed `const`."""
+    pointers = [re.sub(r"^PIPIT_API (.*?)(\w+)(\(.*)", r"\1 (*to_\2)\3 = \2;\n", each, flags=re.DOTALL)
+                for each in prototypes(RELEASED)]
+    with tempfile.TemporaryDirectory() as folder:
+        Path(folder, "pointers.c").write_text("#include <pipit/pipit.h>\n" + "".join(pointers))
+        return subprocess.run(["cc", "-std=c11", "-Werror", "-fsyntax-only", "-I", root, "pointers.c"], cwd=folder,
+                              capture_output=True, text=True, check=False).stderr
+
+
+def functions_keep_their_types() -> None:
+    errors = pointer_errors(CURRENT)
+    assert not errors, errors
+    with tempfile.TemporaryDirectory() as folder:
+        header = shutil.copytree(RELEASED / "pipit", Path(folder, "pipit")) / "pipit_core.h"
+        header.write_text(header.read_text().replace("pipit_client_id(const ", "pipit_client_id("))
+        assert "pipit_client_id" in pointer_errors(Path(folder)), "a changed parameter was not detected"
+
+
 def detects(before, after):
     with tempfile.TemporaryDirectory() as folder:
         header = shutil.copytree(RELEASED / "pipit", Path(folder, "pipit")) / "pipit_core.h"
@@ -119,6 +138,7 @@ def main():
         return
     library = Path(sys.argv[1]).resolve()
     tap([("the headers are compatible with the released ones", is_compatible),
+         ("each released function converts to its pointer type", functions_keep_their_types),
          *((f"the comparison detects {name}", partial(detects, *edit)) for name, edit in BREAKS.items()),
          ("headers, version script and library agree", partial(exports_agree, library)),
          *((f"{program.name} runs when built for the released library", partial(runs, program, library))

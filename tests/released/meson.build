@@ -27,7 +27,7 @@ programs = ['api.c', 'api.cc', 'api-2.c', 'api-2.cc', 'api-3.c', 'api-3.cc']
 # These take long to compile, and tests/embed runs the same calls under sanitizers.
 if not sanitized
   programs += ['api-4.c', 'api-4.cc', 'api-5.c', 'api-5.cc', 'api-6.c', 'api-6.cc', 'api-7.cc', 'api-8.c', 'api-8.cc']
-  programs += ['api-10.c', 'api-10.cc']
+  programs += ['api-10.c', 'api-10.cc', 'api-functions.cc']
   programs += get_option('mqtt').allowed() ? ['api-9.c'] : []
   programs += tls_found and find_program('openssl', required: false).found() ? ['api-9.cc'] : []
   programs += cxx.has_header('asio.hpp') ? ['api-4-asio.cc', 'api-5-asio.cc', 'api-6-asio.cc'] : []
