@@ -5,6 +5,9 @@ example_needs = {'hello_embed': [], 'game_loop': [], 'slow_storage': [], 'uv_hos
 if not windows
   example_needs += {'web_port': []}
 endif
+if has_part['http']
+  example_needs += {'live_page': []}
+endif
 if get_option('jetstream')
   example_needs += {'job_queue': [], 'lamps': [], 'mail_service': []}
   if get_option('websocket') and cxx.has_header('asio.hpp')

@@ -22,7 +22,7 @@ OTHER_NAMES = set(re.findall(r"\w+", """
     PIPIT_PARTS my_loop Dcmake_prefix_path Dpkg_config_path PascalCase kLikeThis snake_case EnvironmentFile StatefulSet
     worker_connections acl_file allow_anonymous password_file persistence_location require_certificate
     use_identity_as_username mount_point
-    getStates yUndoManagerKeymap EditorState"""))
+    getStates yUndoManagerKeymap EditorState QSocketNotifier"""))
 
 ROOT = Path(__file__).resolve().parents[2]
 PAGES = pages(ROOT)
@@ -133,6 +133,14 @@ def programs_are_the_examples():
     equal([str(block) for block in shown if block.text not in examples], [])
 
 
+def excerpts_are_the_examples() -> None:
+    """tests/examples runs them."""
+    shown = {block.text for block in PAGES["docs/EMBEDDING.md"].blocks}
+    for name, start in (("gui_poll.h", "void run_server"), ("live/index.html", "<!doctype")):
+        text = (ROOT / "docs/examples" / name).read_text()
+        check(text[text.index(start):] in shown, "EMBEDDING differs from", name)
+
+
 def promises_name_their_tests() -> None:
     """tests/tidy/tiers.py checks that each file of tests is run."""
     rows = [row for head, *body in ALL_PAGES["tests/promises.md"].tables()
@@ -182,4 +190,5 @@ if __name__ == "__main__":
         ("flags exist", flags_exist),
         ("names in code font exist", names_exist),
         ("whole programs are those of docs/examples", programs_are_the_examples),
+        ("the GUI loop and the live page are those of docs/examples", excerpts_are_the_examples),
     ])
