@@ -3,7 +3,8 @@
     doxygen_filter.py HEADER
 
 The first comment describes the file, and keeps its layout. A comment on its own lines describes the declaration after it, and
-one at the end of a line the declaration before it.
+one at the end of a line the declaration before it. A comment that begins with "Alias of" or "Internal:" also puts its
+declaration on the reference's list of such names. The alias macros of pipit.h need no comment.
 """
 import re
 import sys
@@ -12,11 +13,18 @@ from pathlib import Path
 COMMENT = re.compile(r'"(?:\\.|[^"\\\n])*"|(?P<lines>//[^\n]*(?:\n *//[^\n]*)*)|/\*(?P<block>(?s:.*?))\*/')
 ASIO_ALIAS = re.compile(r"namespace asio = .*")  # Doxygen takes it for a recursion
 NOT_FOR_READERS = re.compile(r" *(?:--|NOLINT|clang-format|namespace)")
+ALIAS_MACRO = re.compile(r"(?m)^#define pipit_\w+ (pipit_\w+)$")
+LISTS = {"Alias of": 'aliases "Alias" "Aliases"', "Internal:": 'internals "Not for use" "Internal names"'}
 
 
 def escaped(text: str) -> str:
     text = re.sub(r"[\\@<>&#%$]", r"\\\g<0>", text)
     return re.sub(r"`([^`\n]+)`", r"<tt>\1</tt>", text)
+
+
+def described(text: str) -> str:
+    listed = "".join(f"@xrefitem {item} " for start, item in LISTS.items() if text.lstrip().startswith(start))
+    return listed + escaped(text)
 
 
 def marked(found: re.Match[str]) -> str:
@@ -33,12 +41,13 @@ def marked(found: re.Match[str]) -> str:
         return f"/** @file\n@verbatim\n{text}\n@endverbatim */"
     before = found.string[found.string.rfind("\n", 0, found.start()) + 1:found.start()]
     if not before.strip():
-        return f"/** {escaped(text)} */"
+        return f"/** {described(text)} */"
     # A comment that begins in the next line belongs to the next declaration.
     first, _, rest = text.partition("\n") if found["lines"] else (text, "", "")
-    return f"/**< {escaped(first)} */" + (f"\n/** {escaped(rest)} */" if rest else "")
+    return f"/**< {described(first)} */" + (f"\n/** {described(rest)} */" if rest else "")
 
 
 if __name__ == "__main__":
     header = ASIO_ALIAS.sub("", Path(sys.argv[1]).read_text(encoding="utf-8"))
+    header = ALIAS_MACRO.sub(r"\g<0> /* Alias of \1(). */", header)
     sys.stdout.write(COMMENT.sub(marked, header))

@@ -32,6 +32,7 @@
 #define PIPIT_ABI_CONTAINERS ""
 #endif
 
+// Internal: not for programs.
 // Only functions get the tag. A tagged class or an inline namespace would break forward declarations.
 #ifdef __GNUC__
 #define PIPIT_ABI_TAG                                                               \

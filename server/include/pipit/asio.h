@@ -55,6 +55,7 @@
 #endif
 
 namespace pipit {
+// Internal: not for programs.
 namespace detail {
 
 #ifdef PIPIT_BOOST_ASIO

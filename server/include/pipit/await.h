@@ -53,6 +53,7 @@
 
 // The methods of Client, Subscription, JetStream, KeyValue, ObjectStore, Service and Server, and the
 // static functions with their names here. A few more calls are at the end of this file.
+// get_message, stream_info and consumer_info are aliases, as in JetStream. Programs must not use the macro.
 // clang-format off
 #define PIPIT_AWAITABLE_CALLS(METHOD, STATIC)                                                       \
   METHOD(request) METHOD(flush) METHOD(drain) METHOD(connect) METHOD(reload)                        \
@@ -74,6 +75,7 @@
 // clang-format on
 
 namespace pipit {
+// Internal: not for programs.
 namespace detail {
 
 // Receives the result of one call. Only the thread that sets `settled` may call accept().
@@ -143,6 +145,7 @@ void begin(Start& start, const std::shared_ptr<Outcome<T>>& outcome) {
 template <class T, class Start>
 class [[nodiscard]] Awaitable {
  public:
+  // Internal: not for programs.
   explicit Awaitable(Start start) : start_(std::move(start)) {}
   Awaitable(Awaitable&&) noexcept = default;
   ~Awaitable() {
@@ -161,7 +164,7 @@ class [[nodiscard]] Awaitable {
   }
   Result<T> await_resume() { return std::move(*waiter_->result); }
 
-  // For adapters such as pipit/asio.h, which pass it to detail::begin().
+  // Internal: not for programs. pipit/asio.h passes it to detail::begin().
   Start take_start() && { return std::move(start_); }
 
  private:

@@ -12,6 +12,7 @@
 
 namespace pipit {
 
+// Internal: not for programs.
 // Decides, once, whether a call is cancelled or keeps its result. Any thread. A shared_ptr owns it.
 class PIPIT_API Cancellation : public std::enable_shared_from_this<Cancellation> {
  public:

@@ -13,7 +13,7 @@
 //            thread keep their order. A thread that waits in a call does not delay the others.
 // Queue.     It holds up to Options::max_pending bytes, including the memory of the calls themselves.
 //            If it is full, a call waits for room, for 5 seconds at most and no longer than its own
-//            timeout, and then returns Errc::slow_consumer (also called Errc::would_block). Before
+//            timeout, and then returns Errc::slow_consumer. Before
 //            Server::start(), in a callback of any server, and on a thread that runs a server, calls
 //            do not wait and return this error at once.
 // Receivers. A callback can publish up to max_pending bytes to another reactor that cannot keep up. Publishers
@@ -117,6 +117,7 @@ class PIPIT_API Subscription {
   // [any] Unsubscribes after `count` messages. The callback is called `count` times in total,
   // counting earlier calls. If it was called that often already, it is not called again.
   void close_after(uint64_t count) noexcept;
+  // Alias of close_after().
   void auto_unsubscribe(uint64_t count) noexcept { close_after(count); }
   // Unsubscribes, waits until the callback has run for all messages that have arrived, and closes
   // the subscription. Errc::timeout: the time was over, and the subscription was closed before the

@@ -1,7 +1,8 @@
 /* pipit/export.h -- marks the functions and classes that the shared library exports. Also for C. */
 #pragma once
 
-/* Only functions are exported, so a program needs no dllimport, and the same headers fit the static library. */
+/* Internal: not for programs.
+ * Only functions are exported, so a program needs no dllimport, and the same headers fit the static library. */
 #if defined(_WIN32) && defined(PIPIT_BUILDING_DLL)
 #define PIPIT_API __declspec(dllexport)
 #elif !defined(_WIN32) && defined(__GNUC__)
@@ -10,7 +11,8 @@
 #define PIPIT_API
 #endif
 
-/* Marks what is defined in a header, and has to be the same object in all shared libraries of a program. */
+/* Internal: not for programs.
+ * Marks what is defined in a header, and has to be the same object in all shared libraries of a program. */
 #if defined(_WIN32)
 #define PIPIT_ONE_COPY
 #else

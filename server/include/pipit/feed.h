@@ -27,7 +27,7 @@
 
 namespace pipit {
 
-// The part of Feed that does not depend on the type of its messages. Not for programs.
+// Internal: not for programs. The part of Feed that does not depend on the type of its messages.
 class PIPIT_API FeedQueue : public std::enable_shared_from_this<FeedQueue> {
  public:
   using Item = std::shared_ptr<void>;
@@ -98,6 +98,7 @@ template <class T>
 class Feed {
  public:
   Feed() noexcept = default;
+  // Internal: not for programs.
   Feed(std::shared_ptr<FeedQueue> queue, Subscription subscription) : queue_(std::move(queue)) {
     queue_->attach(std::move(subscription));
   }
@@ -112,6 +113,7 @@ class Feed {
   void close() noexcept {
     if (queue_ != nullptr) queue_->close();
   }
+  // Internal: not for programs.
   const std::shared_ptr<FeedQueue>& queue() const noexcept { return queue_; }
 
  private:

@@ -121,19 +121,17 @@ enum class DeliverFrom : uint8_t {
   time,              // the first message that was stored at `start_time` or later
   last_per_subject,  // the last message of each subject, then all new ones
 
-  // Other names for the same values.
-  new_only = now,
-  start_sequence = sequence,
-  start_time = time,
+  new_only = now,             // Alias of DeliverFrom::now.
+  start_sequence = sequence,  // Alias of DeliverFrom::sequence.
+  start_time = time,          // Alias of DeliverFrom::time.
 };
 enum class AckPolicy : uint8_t {
   each,        // every message has to be acknowledged, or it is delivered again
   none,        // a message counts as acknowledged when it is delivered
   all_before,  // an acknowledgement also covers all earlier messages
 
-  // Other names for the same values.
-  explicit_ack = each,
-  ack_all = all_before,
+  explicit_ack = each,   // Alias of AckPolicy::each.
+  ack_all = all_before,  // Alias of AckPolicy::all_before.
 };
 
 // A consumer remembers which messages of a stream were delivered and acknowledged.
@@ -412,18 +410,20 @@ class PIPIT_API JetStream {
   // Returns where a message comes from. Errc::invalid_argument: it was not delivered by a consumer.
   static Result<DeliveryInfo> delivery(const MessageView& message) noexcept;
 
-  // Reads a stored message by its sequence, or the last one of a subject. Errc::not_found: there is
-  // none.
+  // Reads a stored message by its sequence. Errc::not_found: there is none.
+  Result<StoredMessage> message(std::string_view stream, uint64_t seq) const noexcept;
+  Result<void> message(std::string_view stream, uint64_t seq,
+                       OnResult<StoredMessage> on_message) const noexcept;
+  // Alias of message().
   Result<StoredMessage> get_message(std::string_view stream, uint64_t seq) const noexcept {
     return message(stream, seq);
   }
+  // Alias of message().
   Result<void> get_message(std::string_view stream, uint64_t seq,
                            OnResult<StoredMessage> on_message) const noexcept {
     return message(stream, seq, std::move(on_message));
   }
-  Result<StoredMessage> message(std::string_view stream, uint64_t seq) const noexcept;
-  Result<void> message(std::string_view stream, uint64_t seq,
-                       OnResult<StoredMessage> on_message) const noexcept;
+  // Reads the last message of a subject. Errc::not_found: there is none.
   Result<StoredMessage> last_message(std::string_view stream,
                                      std::string_view subject) const noexcept;
   Result<void> last_message(std::string_view stream, std::string_view subject,
@@ -460,12 +460,14 @@ class PIPIT_API JetStream {
   Result<void> create_or_update_stream(const StreamConfig& config,
                                        OnResult<StreamInfo> on_done) const noexcept;
   // Returns the settings and the state of a stream.
+  Result<StreamInfo> stream(std::string_view name) const noexcept;
+  Result<void> stream(std::string_view name, OnResult<StreamInfo> on_info) const noexcept;
+  // Alias of stream().
   Result<StreamInfo> stream_info(std::string_view name) const noexcept { return stream(name); }
+  // Alias of stream().
   Result<void> stream_info(std::string_view name, OnResult<StreamInfo> on_info) const noexcept {
     return stream(name, std::move(on_info));
   }
-  Result<StreamInfo> stream(std::string_view name) const noexcept;
-  Result<void> stream(std::string_view name, OnResult<StreamInfo> on_info) const noexcept;
   // Lists the streams that store `subject`, which may have wildcards. Empty: all streams.
   Result<std::vector<StreamInfo>> streams(std::string_view subject = {}) const noexcept;
   Result<void> streams(std::string_view subject,
@@ -489,17 +491,19 @@ class PIPIT_API JetStream {
   Result<void> update_consumer(std::string_view stream, const ConsumerConfig& config,
                                OnResult<ConsumerInfo> on_updated) const noexcept;
   // Returns the settings and the state of a consumer.
+  Result<ConsumerInfo> consumer(std::string_view stream, std::string_view name) const noexcept;
+  Result<void> consumer(std::string_view stream, std::string_view name,
+                        OnResult<ConsumerInfo> on_info) const noexcept;
+  // Alias of consumer().
   Result<ConsumerInfo> consumer_info(std::string_view stream,
                                      std::string_view name) const noexcept {
     return consumer(stream, name);
   }
+  // Alias of consumer().
   Result<void> consumer_info(std::string_view stream, std::string_view name,
                              OnResult<ConsumerInfo> on_info) const noexcept {
     return consumer(stream, name, std::move(on_info));
   }
-  Result<ConsumerInfo> consumer(std::string_view stream, std::string_view name) const noexcept;
-  Result<void> consumer(std::string_view stream, std::string_view name,
-                        OnResult<ConsumerInfo> on_info) const noexcept;
   Result<std::vector<ConsumerInfo>> consumers(std::string_view stream) const noexcept;
   Result<void> consumers(std::string_view stream,
                          OnResult<std::vector<ConsumerInfo>> on_list) const noexcept;

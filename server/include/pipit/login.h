@@ -54,6 +54,7 @@ struct LoginAttempt {
 // client has left or the server was destroyed.
 class PIPIT_API LoginAnswer {
  public:
+  // Internal: not for programs.
   explicit LoginAnswer(std::shared_ptr<const LoginAnswerState> state) noexcept;
   LoginAnswer(const LoginAnswer&) noexcept;
   LoginAnswer& operator=(const LoginAnswer&) noexcept;

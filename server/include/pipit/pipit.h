@@ -45,7 +45,8 @@
 #include <pipit/pipit_object_store.h>
 #include <pipit/pipit_service.h>
 
-/* -- Other names. This list is closed, because bindings cannot see macros. -- */
+/* -- Aliases. Each macro stands for the documented function on its right. This list is closed, because
+ * bindings cannot see macros. -- */
 
 #define pipit_server_stop_async pipit_server_stop_then
 #define pipit_connect_async pipit_connect_then

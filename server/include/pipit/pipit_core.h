@@ -31,7 +31,7 @@ enum pipit_code {
   PIPIT_NOT_FOUND = 12,       /* the stream, consumer, message or key does not exist */
   PIPIT_CONFLICT = 13,        /* it exists already, or has changed since */
   PIPIT_REFUSED = 14,         /* JetStream refuses the request; the text says why */
-  PIPIT_WOULD_BLOCK = PIPIT_SLOW_CONSUMER /* another name for the same error */
+  PIPIT_WOULD_BLOCK = PIPIT_SLOW_CONSUMER /* Alias of PIPIT_SLOW_CONSUMER. */
 };
 
 typedef struct pipit_server pipit_server;
@@ -39,7 +39,7 @@ typedef struct pipit_client pipit_client;
 typedef struct pipit_sub pipit_sub;
 typedef struct pipit_sync_sub pipit_sync_sub;
 typedef struct pipit_kept pipit_kept;      /* a message that the program owns */
-typedef struct pipit_kept pipit_owned_msg; /* another name for the same type */
+typedef struct pipit_kept pipit_owned_msg; /* Alias of pipit_kept. */
 
 typedef struct {
   const char* data;
@@ -65,7 +65,7 @@ typedef struct {
   /* "NATS/1.0\r\nName: value\r\n\r\n", or empty; see pipit_headers_add() */
   pipit_str headers;
   pipit_str payload;
-  const void* own; /* internal */
+  const void* own; /* Internal: not for programs. */
 } pipit_msg;
 
 typedef void (*pipit_release)(void* ctx);
@@ -137,7 +137,7 @@ typedef struct {
   pipit_str name; /* what the client calls itself */
   pipit_str user, password, token, jwt;
   pipit_str certificate; /* the subject of the client's TLS certificate; empty if it has none */
-  const void* own;       /* internal */
+  const void* own;       /* Internal: not for programs. */
 } pipit_login;
 
 /* [callback] A header or cookie of the HTTP request that began the WebSocket; empty if there is

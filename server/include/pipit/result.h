@@ -25,6 +25,7 @@
 #include <utility>
 #include <variant>
 
+// Internal: not for programs.
 // Checks the conditions that a header states after "Requires". A violation ends the process. With
 // NDEBUG nothing is checked. With PIPIT_ASSERT_TRAPS a violation prints nothing, so the checks add little code.
 #if defined(PIPIT_ASSERT_TRAPS) && !defined(NDEBUG)
@@ -53,9 +54,10 @@ enum class Errc : uint16_t {
   conflict,   // it exists already, or has changed since
   refused,    // JetStream refuses the request; `text` and `api_error` say why
 
-  would_block = slow_consumer,  // another name for the same error
+  would_block = slow_consumer,  // Alias of Errc::slow_consumer.
 };
 
+// Internal: not for programs.
 namespace result_detail {
 
 class PIPIT_ONE_COPY ErrorCategory final : public std::error_category {
@@ -119,6 +121,7 @@ struct Error {
   // The program has cancelled the call. `code` is Errc::closed, but the client is not.
   bool cancelled = false;
 
+  // Alias of `api_error`.
   uint16_t err_code() const noexcept { return api_error; }
   // `code`, or std::errc::operation_canceled if `cancelled` is set.
   std::error_code error_code() const noexcept {
@@ -196,7 +199,7 @@ class [[nodiscard]] Result {
   [[gnu::cold]] Result(Error error) : state_(std::in_place_index<1>, std::move(error)) {}
 
   bool ok() const noexcept { return state_.index() == 0; }
-  bool has_value() const noexcept { return ok(); }
+  bool has_value() const noexcept { return ok(); }  // Alias of ok(), as in std::expected.
   explicit operator bool() const noexcept { return ok(); }
 
   // After an error, value(), * and -> print it to stderr and abort, also with NDEBUG.
@@ -289,7 +292,7 @@ class [[nodiscard]] Result<void> {
   [[gnu::cold]] Result(Error error) : error_(std::move(error)), ok_(false) {}  // NOLINT: implicit
 
   bool ok() const noexcept { return ok_; }
-  bool has_value() const noexcept { return ok_; }
+  bool has_value() const noexcept { return ok_; }  // Alias of ok(), as in std::expected.
   explicit operator bool() const noexcept { return ok_; }
   // After an error, prints it to stderr and aborts.
   void value() const {

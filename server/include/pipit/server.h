@@ -179,7 +179,7 @@ class PIPIT_API Server {
   // Errc::invalid_argument: this server is not run by poll(), because Options::reactors is not 0.
   Result<void> poll() noexcept;
 
-  class Impl;
+  class Impl;  // Internal: not for programs.
 
  private:
   explicit Server(std::unique_ptr<Impl> impl);

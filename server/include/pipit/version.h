@@ -10,7 +10,9 @@
   (PIPIT_VERSION_MAJOR * 10000 + PIPIT_VERSION_MINOR * 100 + PIPIT_VERSION_PATCH)
 /* NOLINTEND(modernize-macro-to-enum,cppcoreguidelines-macro-to-enum) */
 
+/* Internal: not for programs. */
 #define PIPIT_QUOTE_TOKEN(token) #token
+/* Internal: not for programs. */
 #define PIPIT_QUOTE(macro) PIPIT_QUOTE_TOKEN(macro)
 /* A string literal such as "1.2.3". */
 #define PIPIT_VERSION_STRING       \
