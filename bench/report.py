@@ -35,15 +35,10 @@ class Row(NamedTuple):
 HEADLINE = [
     Row("median latency (99th percentile) at {rate} messages a second, µs", LIGHT_LOAD, PERCENTILES),
     Row("CPU time of a delivery among 5,000 mostly idle WebSockets, µs", "site-ws-rooms"),
-    Row("CPU time of a delivery among 2,000 mostly idle WebSockets with TLS, µs", "site-wss-rooms"),
     Row("CPU time of a message at full load, µs", "pubsub-128"),
-    Row("CPU time of a message at full load on all cores, µs", "unpinned-128"),
-    Row("CPU time of an MQTT message with QoS 0 at full load, µs", "mqtt-pubsub-128"),
-    Row("storing one message at a time: wait for each, µs", "js-synced1-128", "p50_us", of_nats="js-pub1-128"),
-    Row("storing 256 at a time: messages a second", "js-synced256-128", "per_second", of_nats="js-pub256-128"),
     Row("memory of an idle WebSocket without TLS, KB", "ws-idle", "resident_bytes_each", KB),
-    Row("memory of a WebSocket with TLS, KB", "site-wss-rooms", "resident_bytes_each", KB),
-    Row("memory without clients, MB", "startup", "idle_resident_bytes", MB),
+    Row("storing 256 at a time: messages a second", "js-synced256-128", "per_second", of_nats="js-pub256-128"),
+    Row("storing one message at a time: wait for each, µs", "js-synced1-128", "p50_us", of_nats="js-pub1-128"),
 ]
 MESSAGES = [
     Row("16 bytes", "pubsub-16"),
@@ -213,7 +208,6 @@ def write_rows(page: Path, name: str, new_table: str) -> None:
 
 def write_unpinned(figures: Figures, root: Path) -> None:
     write_blocks(root / "docs/PERFORMANCE.md", unpinned_blocks(figures))
-    write_rows(root / "README.md", "headline", headline_table(figures))
 
 
 def write_site(figures: Figures, root: Path) -> None:

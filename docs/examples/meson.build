@@ -1,7 +1,7 @@
 # Each is a program as an embedder writes it: public headers only. tests/examples runs them.
 # Without the tests they are built only by name, as `./dev demo` does.
 examples = {}
-example_needs = {'hello_embed': [], 'game_loop': [], 'slow_storage': [], 'uv_host': [libuv]}
+example_needs = {'hello_embed': [], 'hello_short': [], 'game_loop': [], 'slow_storage': [], 'uv_host': [libuv]}
 if not windows
   example_needs += {'web_port': []}
 endif

@@ -111,21 +111,21 @@ def storage_tables_are_written_alone():
 
 
 def unpinned_figures_are_written_alone() -> None:
-    row = r"\| CPU time of a message at full load on all cores, µs \| (.*) \| (.*) \|\n"
-
     def without_them(pages: list[str]) -> list[str]:
-        return [re.sub(rf"(?s:<!--bench:unpinned-->.*?<!--end-->)|{row}", "", page) for page in pages]
+        return [re.sub(r"(?s)<!--bench:unpinned-->.*?<!--end-->", "", page) for page in pages]
 
     with Tree() as tree:
-        before = tree.pages()
+        before, title = tree.pages(), "CPU time of a message of 128 bytes"
+        old_cells = tree.cells(title)
         tree.compare("--unpinned")
         equal(without_them(tree.pages()), without_them(before))
-        equal(re.findall(row, tree.pages()[2]), [tuple(tree.cells("CPU time of a message of 128 bytes"))])
+        cells = tree.cells(title)
+        check(cells != old_cells and [cell[:1].isdigit() for cell in cells] == [True, True], cells)
 
 
 def site_figures_are_written_alone():
     def without_them(pages):
-        rows = r"TCP, 1%|`delay-tcp-1`|`site-ws|median latency .* at |.* mostly idle WebSockets|memory of a WebSocket with"
+        rows = r"TCP, 1%|`delay-tcp-1`|`site-ws|median latency .* at |.* mostly idle WebSockets"
         return [re.sub(rf"(?m)(?s:<!--bench:site-->.*?<!--end-->)|^\| ({rows}).*\n", "", page) for page in pages]
 
     with Tree() as tree:
@@ -137,7 +137,7 @@ def site_figures_are_written_alone():
             equal({run["messages"] for [run] in tree.runs()[name].values()}, {deliveries})
         performance, goals, readme = tree.pages()
         equal(re.findall(r"median latency .* at (\S+) .* \| (.*) \| (.*) \|", readme), [tuple(tree.cells("TCP, 1%")[:3])])
-        equal((performance.count("| a delivery: "), goals.count("| `site-ws"), readme.count("a delivery among")), (6, 12, 2))
+        equal((performance.count("| a delivery: "), goals.count("| `site-ws"), readme.count("a delivery among")), (6, 12, 1))
 
 
 def old_stores_are_measured():

@@ -65,10 +65,11 @@ def every_page_can_be_found():
 
 
 def headline_is_that_of_performance():
-    """Each figure stands there in the column of the same server. `./dev bench` writes both pages."""
-    (_, *servers), *rows = next(table for table in PAGES["README.md"].tables() if "Pipit" in table[0])
-    equal(servers, ["Pipit", "nats-server"])
-    check(rows)
+    """Each figure stands there in the column of the same server. `./dev bench` writes the first table of the README."""
+    servers = ["Pipit", "nats-server"]
+    tables = [table for table in PAGES["README.md"].tables() if table[0][1:] == servers]
+    equal(len(tables), 2)  # the headline, and subject matching
+    rows = [row for _, *body in tables for row in body]
     measured = {(server, cell) for head, *body in PAGES["docs/PERFORMANCE.md"].tables()
                 for row in body for server, cell in zip(head, row, strict=False)}
     equal([row for row in rows if not set(zip(servers, row[1:], strict=True)) <= measured], [])
@@ -126,7 +127,7 @@ def flags_exist():
 
 
 def programs_are_the_examples():
-    """Which tests/examples compiles and runs."""
+    """Which the build compiles. tests/install runs the program of the README, and tests/examples the others."""
     examples = {(ROOT / name).read_text() for name in project_files(ROOT, "docs/examples/", ".cc")}
     shown = [block for page in PAGES.values() for block in page.blocks if "int main(" in block.text]
     check(len(shown) > 1)

@@ -403,7 +403,7 @@ def certificates_are_renewed():
 def no_command_is_forgotten():
     """A test runs the command lines of each section that has some. A new section needs a test, and its name here."""
     run_here = {"In place of nats-server", "All streams", "One stream, while both servers run", "Backups", "Full disks"}
-    by_debian_test = {"Pipit", "In a program", "Install", "Containers", "Upgrades", "The client in your page"}
+    by_debian_test = {"Try it", "In a program", "Install", "Containers", "Upgrades", "The client in your page"}
     by_browser_test = {"The client in your page", "Plain HTTP", "Pipit for web pages"}
     names = ("README.md", "docs/OPERATING.md", "docs/UPGRADING.md",
              "docs/MIGRATING.md", "docs/LEAF_NODES.md", "docs/BROWSERS.md", "docs/HTTP.md")

@@ -111,8 +111,7 @@ def the_program_of_the_readme_runs(debian):
 
 
 def the_first_command_starts_a_broker(debian):
-    start, demo, test = lines(README, "Pipit")
-    check(demo.startswith("./dev demo "), demo)  # demo.test.mjs runs what it starts
+    start, test = lines(README, "Try it")
     check(test.startswith("./dev test "), test)  # the first step of `./dev all`
     with debian.serving(start) as said:
         def fetched(address):

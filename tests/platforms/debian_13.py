@@ -95,7 +95,8 @@ def serving(line: str, ready: str, network: Sequence[str] = ()) -> Iterator[int]
 def follow_the_readme() -> None:
     """In its order, and again in the opposite order while `./dev run` is running."""
     blocks = {(block.heading, block.language): block.text for block in pages(ROOT)["README.md"].blocks}
-    start, demo, test = (line.partition("#")[0] for line in blocks["Pipit", ""].splitlines())
+    start, test = (line.partition("#")[0] for line in blocks["Try it", ""].splitlines())
+    demo = "./dev demo"
     (TREE_HERE / "hello.cc").write_text(blocks["In a program", "cpp"])
     build = (blocks["Install", ""] + blocks["In a program", ""]).splitlines()[:-1]
     hello = " && ".join([*build, 'test "$(./hello)" = "hello.world: from inside"'])

@@ -1,0 +1,15 @@
+#include <pipit/server.h>
+
+#include <iostream>
+
+int main() {
+  auto server = pipit::Server::create({.dont_listen = true});
+  if (!server || !server->start()) return 1;
+  auto client = server->connect();
+  if (!client) return 1;
+  auto greetings = client->subscribe("hello.>", [](const pipit::MessageView& message) {
+    std::cout << message.subject << ": " << message.payload << '\n';
+  });
+  if (!greetings || !client->publish("hello.world", "from inside")) return 1;
+  return client->flush(std::chrono::seconds(5)) ? 0 : 1;
+}
