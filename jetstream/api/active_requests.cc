@@ -8,6 +8,7 @@
 namespace pipit::js {
 namespace {
 
+// Bounds an account's requests and replies that wait for an fsync. Further requests stay queued.
 constexpr uint64_t kMaxParkedBytes = uint64_t{16} << 20;
 
 }  // namespace

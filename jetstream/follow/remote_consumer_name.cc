@@ -11,6 +11,7 @@
 namespace pipit::js {
 namespace {
 
+// Beyond this number, the health warning `leftover_consumer` no longer covers the oldest consumer.
 constexpr size_t kMaxFormerNames = 8;
 
 std::string take_until_comma(std::string_view& text) {

@@ -82,6 +82,7 @@ class RecentRemovals {
   size_t memory() const { return all_.size() * sizeof(One) + bytes_; }
 
  private:
+  // The oldest removals beyond the capacity are forgotten. That costs a recount, but counts stay exact.
   static constexpr size_t kMinCapacity = 4096;
   static constexpr uint64_t kMinBytes = 1 << 20;
 

@@ -33,6 +33,7 @@ class RequestHints {
   }
 
  private:
+  // Beyond this number, the oldest hint is forgotten, and its request is tried again.
   static constexpr size_t kMost = 256;
 
   mutable std::mutex mutex_;

@@ -21,6 +21,7 @@ struct FiguresPoint {
 
 class RecentSamples {
  public:
+  // The points in a chart of the monitoring page. A new point replaces the oldest one.
   static constexpr size_t kPoints = 360;
 
   // `number` is the point's time divided by the sampling interval. Skipped points are unknown.

@@ -27,6 +27,7 @@ struct Heartbeat {
 
 class FrontList {
  public:
+  // A full list forgets its silent fronts. If it is still full, it ignores further fronts.
   static constexpr size_t kMaxFronts = 4096;
 
   // Includes silent fronts until expire() removes them.
