@@ -11,13 +11,14 @@ from typing import NamedTuple
 from bench.chart import delay_chart
 from bench.figures import CPU, Figures, digits, table
 from bench.goals import GROWTH_FIELDS, goals_table
-from bench.scenarios import ALL, BOTH, BROKERS, DISK_SHAPES, FIXED_RATES, NATS, PERCENTS, PIPIT, SOURCES
+from bench.scenarios import ALL, BOTH, BROKERS, DISK_SHAPES, FIXED_RATES, NATS, PIPIT, SOURCES
 
 BLOCK = re.compile(r"(<!--bench:(\w+)-->\n).*?(<!--end-->)", re.DOTALL)
 BUSY_PERCENT = 90  # a server that uses less of its core waits for the load generator
 STORAGE_SCENARIOS = f"^(js-disk|{SOURCES})-"
 UNPINNED_SCENARIOS = "^unpinned-"
 LIGHT_LOAD = "delay-tcp-1"
+TABLE_PERCENTS = (10, 50)  # the chart and GOALS.md also have higher loads
 SITE_SCENARIOS = f"^site-|^{LIGHT_LOAD}$"
 PERCENTILES = "p50_us (p99_us)"  # in place of a field: both in one cell
 KB, MB = 1 / 1024, 1 / 1e6
@@ -136,7 +137,7 @@ def headline_table(figures: Figures) -> str:
 def latency_table(figures: Figures) -> str:
     loads = [(CLIENTS[plan], f"{plan}-steady") for plan in FIXED_RATES] + [("TCP, 1%", LIGHT_LOAD)]
     loads += [(f"{clients}, {percent}%", f"{plan}-{percent}")
-              for plan, clients in CLIENTS.items() if f"{plan}-max" in figures.runs for percent in PERCENTS]
+              for plan, clients in CLIENTS.items() if f"{plan}-max" in figures.runs for percent in TABLE_PERCENTS]
     return table(["latency, µs", "messages a second", *ALL], [
         [what, figures.cell(scenario, PIPIT, "rate"), *(latency_cell(figures, scenario, server) for server in ALL)]
         for what, scenario in loads])
@@ -169,8 +170,7 @@ def unpinned_blocks(figures: Figures) -> dict[str, str]:
 
 
 def site_blocks(figures: Figures) -> dict[str, str]:
-    with_two = [row._replace(scenario=f"{row.scenario}-two") for row in SITE]
-    return {"site": plain_table(figures, "one core", SITE) + "\n\n" + plain_table(figures, "two reactors", with_two)}
+    return {"site": plain_table(figures, "one core", SITE)}
 
 
 def write_blocks(page: Path, blocks: dict[str, str]) -> None:

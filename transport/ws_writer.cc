@@ -13,7 +13,7 @@ namespace {
 constexpr size_t kBrowserFrame = 4096;
 constexpr size_t kCompressAbove = 64;
 // Each message is an event in the page, but the page sees nothing of an incomplete one. At 2 KB a second, this size still
-// arrives within the 25 s of silence that the browser SDK allows. docs/DECISIONS.md has the measurements.
+// arrives within the 25 s of silence that the browser SDK allows. Larger messages save little more CPU time.
 constexpr size_t kLargeBrowserMessage = 40 * 1024;
 // After a pause this long, a burst begins with small messages again, so that a page on a slow link can show its start early.
 constexpr int64_t kBurstPauseNs = 100'000'000;

@@ -137,7 +137,7 @@ def site_figures_are_written_alone():
             equal({run["messages"] for [run] in tree.runs()[name].values()}, {deliveries})
         performance, goals, readme = tree.pages()
         equal(re.findall(r"median latency .* at (\S+) .* \| (.*) \| (.*) \|", readme), [tuple(tree.cells("TCP, 1%")[:3])])
-        equal((performance.count("| a delivery: "), goals.count("| `site-ws"), readme.count("a delivery among")), (6, 12, 1))
+        equal((performance.count("| a delivery: "), goals.count("| `site-ws"), readme.count("a delivery among")), (3, 12, 1))
 
 
 def old_stores_are_measured():
