@@ -153,6 +153,16 @@ def promises_name_their_tests() -> None:
         check(named and named <= tests, f"no such test: {proof}, for: {promise}")
 
 
+def excerpts_are_from_the_examples() -> None:
+    """An excerpt names its program in its first line. It may omit and unindent lines."""
+    excerpts = [block for page in PAGES.values() for block in page.blocks if block.text.startswith("// From ")]
+    check(excerpts)
+    for block in excerpts:
+        first, *lines = (line.strip() for line in block.text.splitlines())
+        source = (ROOT / "docs/examples" / first.removeprefix("// From ")).read_text()
+        equal([f"{block}: {line}" for line in lines if line not in source], [])
+
+
 def folders_of_tests_are_listed() -> None:
     [rows] = [body for head, *body in ALL_PAGES["tests/README.md"].tables() if head[0] == "folder"]
     folders = {name.split("/")[1] for name in project_files(ROOT, "tests/") if name.count("/") > 1}
@@ -187,6 +197,7 @@ if __name__ == "__main__":
         ("the Debian package has all that its pages link to", the_package_has_what_its_pages_link_to),
         ("each promise names a test that exists", promises_name_their_tests),
         ("tests/README.md lists each folder of tests", folders_of_tests_are_listed),
+        ("excerpts are those of docs/examples", excerpts_are_from_the_examples),
         ("commands exist", commands_exist),
         ("flags exist", flags_exist),
         ("names in code font exist", names_exist),
