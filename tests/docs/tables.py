@@ -50,14 +50,15 @@ def errors_of_jetstream() -> list[list[str]]:
     header, source = ((ROOT / f"protocol/jetstream/api_errors.{ending}").read_text() for ending in ("h", "cc"))
     rows = {name: (code, joined(text)) for name, code, text in re.findall(rf"\{{JsErr::(\w+),\s*(\d+),\s*({TEXT})", source)}
     # A text that is only a placeholder says nothing, so the name of the error is added.
-    return sorted([number, rows[name][0], f"{{err}} ({name.replace('_', ' ')})" if rows[name][1] == "{err}" else rows[name][1]]
+    return sorted([number if rows[name][0] == "400" else f"{number} ({rows[name][0]})",
+                   f"{{err}} ({name.replace('_', ' ')})" if rows[name][1] == "{err}" else rows[name][1]]
                   for name, number in re.findall(r"(\w+) = (\d+),", header))
 
 
 def updated(page: Path) -> str:
     tables = {"metrics": [["metric", "type", "meaning"], *metrics()],  # unsorted: a text may refer to the one before it
               "errc": [["code", "meaning"], *errors_of_the_library()],
-              "jetstream": [["err_code", "code", "description"], *errors_of_jetstream()]}
+              "jetstream": [["err_code (code)", "description"], *errors_of_jetstream()]}
 
     def replaced(block: re.Match[str]) -> str:
         head, *rows = ("| " + " | ".join(row) + " |" for row in tables[block[2]])
