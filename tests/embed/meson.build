@@ -7,9 +7,14 @@ if get_option('jetstream')
   c_tests += {'c_callbacks_test': ['fast'], 'c_options_test': ['fast', 'threads'], 'c_streams_test': ['fast', 'threads']}
 endif
 foreach name, suites : c_tests
-  test('C interface, ' + name, executable(name, name + '.c', dependencies: [server, threads],
-      override_options: c_options, link_language: 'cpp'),
-    suite: suites + 'quick', timeout: 60)
+  c_test = executable(name, name + '.c', dependencies: [server, threads], override_options: c_options, link_language: 'cpp')
+  test('C interface, ' + name, c_test, suite: suites + 'quick', timeout: 60)
+  # A sanitizer makes system calls of its own.
+  if (name == 'c_streams_test' and not sanitized and host_machine.system() == 'linux' and not meson.is_cross_build()
+      and tls_found and get_option('websocket') and get_option('mqtt').allowed() and get_option('bcrypt').allowed())
+    test('system call filter', python, args: [files('call_filter_test.py'), pipit, c_test], env: python_env,
+      suite: 'process', protocol: 'tap', timeout: 120)
+  endif
 endforeach
 if is_variable('pipit_shared') and not sanitized
   test('C interface, ctypes', python, args: [files('ctypes_test.py'), get_variable('pipit_c', pipit_shared)],
