@@ -84,7 +84,7 @@ Reached how_reached(const HttpHead& head, const WsHandshakeRules& rules,
   return reached;
 }
 
-// The window that one offer of permessage-deflate leaves to our deflate (RFC 7692, 7.1). Nothing:
+// The server_max_window_bits of one offer of permessage-deflate (RFC 7692, 7.1), or 0 if it has none. Nothing:
 // the offer is malformed, or asks for what zlib cannot do, and has to be declined.
 std::optional<int> window_of_offer(std::string_view parameters) {
   bool server_takeover = false, client_takeover = false, client_bits = false;
@@ -113,8 +113,7 @@ std::optional<int> window_of_offer(std::string_view parameters) {
       return std::nullopt;
     }
   }
-  if (server_bits == 0) return 15;
-  if (server_bits < kMinWindowBits) return std::nullopt;
+  if (server_bits != 0 && server_bits < kMinWindowBits) return std::nullopt;
   return server_bits;
 }
 
@@ -261,8 +260,13 @@ WsUpgrade ws_handshake(const HttpHead& head, std::string_view more, const WsHand
   if (!head.has_token("Connection", "Upgrade")) return bad("invalid value for header 'Connection'");
   std::string_view key = head.field("Sec-WebSocket-Key").value_or("");
   if (key.empty()) return bad("key missing");
+  std::string_view subprotocol;
+  for (const std::string_view known : {"mqtt", "mqttv3.1"})
+    if (subprotocol.empty() && head.has_token("Sec-WebSocket-Protocol", known)) subprotocol = known;
+  const bool is_mqtt = rules.mqtt && (!subprotocol.empty() || path.ends_with("/mqtt"));
+  // Mosquitto does not check the length, and some MQTT clients send a longer key than RFC 6455 allows.
   auto nonce = proto::base64_decode(key);
-  if (!nonce || nonce->size() != 16) return bad("invalid websocket key");
+  if (!nonce || (nonce->size() != 16 && !is_mqtt)) return bad("invalid websocket key");
   if (!head.has_token("Sec-WebSocket-Version", "13")) return bad("invalid version");
   if (auto fault = origin_fault(head, rules))
     return ws_refusal(403, "origin not allowed: " + *fault);
@@ -276,16 +280,9 @@ WsUpgrade ws_handshake(const HttpHead& head, std::string_view more, const WsHand
     return ws_refusal(431, "cookies and headers for the login are larger than 16 KiB");
   result.accepted = true;
   result.path = path;
-  std::string_view subprotocol;
-  for (const std::string_view known : {"mqtt", "mqttv3.1"})
-    if (subprotocol.empty() && head.has_token("Sec-WebSocket-Protocol", known)) subprotocol = known;
-  result.mqtt = rules.mqtt && (!subprotocol.empty() || path.ends_with("/mqtt"));
+  result.mqtt = is_mqtt;
   result.no_masking = head.field("Nats-No-Masking") == "true";
-  std::string_view agent = head.field("User-Agent").value_or("");
-  result.browser = agent.starts_with("Mozilla/");
-  // Chrome on a Mac names Safari too, but no version of it.
-  result.safari = result.browser && agent.find("Version/") != std::string_view::npos &&
-                  agent.find("Safari/") != std::string_view::npos;
+  result.browser = head.field("User-Agent").value_or("").starts_with("Mozilla/");
   know_forwarded(head, result);
 
   result.response =
@@ -298,11 +295,11 @@ WsUpgrade ws_handshake(const HttpHead& head, std::string_view more, const WsHand
   if (kDeflateBuilt && rules.compression) window = negotiated_window(head);
   if (window) {
     result.compression = true;
-    result.server_max_window_bits = *window;
+    if (*window != 0) result.server_max_window_bits = *window;
     result.response +=
         "Sec-WebSocket-Extensions: permessage-deflate; server_no_context_takeover; "
         "client_no_context_takeover";
-    if (*window < 15) result.response += "; server_max_window_bits=" + std::to_string(*window);
+    if (*window != 0) result.response += "; server_max_window_bits=" + std::to_string(*window);
     result.response += "\r\n";
   }
   if (result.no_masking) result.response += "Nats-No-Masking: true\r\n";

@@ -47,8 +47,7 @@ struct WsUpgrade {
   bool compression = false;
   int server_max_window_bits = 15;  // RFC 7692: what our deflate may use
   bool no_masking = false;
-  bool browser = false;  // User-Agent starts with "Mozilla/"
-  bool safari = false;
+  bool browser = false;         // User-Agent starts with "Mozilla/"
   bool leafnode = false;        // another server asks, by the path
   std::string forwarded_for;    // X-Forwarded-For when it is exactly one valid IP
   std::string forwarded_chain;  // all that X-Forwarded-For says, with commas between its values

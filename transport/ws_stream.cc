@@ -203,8 +203,11 @@ void WsStream::Impl::refuse(int status, const char* reason) {
 
 void WsStream::Impl::open(const WsUpgrade& upgrade, std::string_view user_agent) {
   state_ = State::open;
+  // Small MQTT clients, such as Paho C, read only one packet from a frame. They offer no compression, which would gain
+  // little on single packets.
+  const bool frame_per_packet = upgrade.mqtt && !upgrade.browser && !upgrade.compression;
   writer_.set_rules({upgrade.compression, upgrade.server_max_window_bits, upgrade.browser,
-                     upgrade.safari, WsWriter::accepts_large_messages(user_agent)});
+                     upgrade.browser && WsWriter::is_tested_browser(user_agent), frame_per_packet});
   const Settings& settings = handshake_->settings;
   reader_.open(handler_, {settings.fast_lane, upgrade.compression, upgrade.no_masking,
                           settings.max_message, settings.untrusted_max});

@@ -5,7 +5,7 @@
 // control frames, fragments, errors. With PIPIT_WS_FAST_LANE the plain unfragmented data frame is
 // unmasked in place, in the handler's own buffer, frame heads squeezed out on the way.
 //
-// Out: everything of one write() is one binary frame (WsWriter splits it for browsers). A frame
+// Out: everything of one write() is one binary frame (WsWriter splits it for browsers and small MQTT clients). A frame
 // that the kernel took half of is finished before another begins; control frames wait for that.
 // An idle stream holds no buffer and no wslay context.
 //

@@ -1,6 +1,7 @@
 #include "transport/ws_writer.h"
 
 #include <algorithm>
+#include <optional>
 
 #include "transport/free_text.h"
 #include "transport/platform/clock.h"
@@ -25,6 +26,8 @@ constexpr size_t kCompressAtOnce = 256 * 1024;
 constexpr size_t kHeadRoom = 10;
 // Control frames that wait for a slow reader.
 constexpr size_t kControlMax = 4096;
+// Bounds the frames that are prepared in vain when the socket is nearly full.
+constexpr size_t kPacketsAtOnce = 2048;
 
 iovec part_of(std::string_view bytes) { return {const_cast<char*>(bytes.data()), bytes.size()}; }
 
@@ -59,17 +62,36 @@ struct WsWriter::Cursor {
       parts = parts.subspan(1);
     }
   }
+  std::optional<char> take_byte() {
+    skip(0);  // past empty parts
+    if (parts.empty()) return std::nullopt;
+    return static_cast<const char*>(parts.front().iov_base)[offset++];
+  }
+  // The size of the MQTT packet that begins with `start` and continues here, or 0 if its fixed header is incomplete.
+  size_t packet_size(std::string_view start = {}) const {
+    constexpr size_t kMaxLengthBytes = 4;
+    Cursor ahead = *this;
+    size_t body_size = 0;
+    for (size_t i = 0;; ++i) {
+      const std::optional<char> next = i < start.size() ? start[i] : ahead.take_byte();
+      if (!next) return 0;
+      if (i == 0) continue;
+      const auto byte = static_cast<uint8_t>(*next);
+      body_size |= size_t{byte & 0x7fU} << (7 * (i - 1));
+      if (byte < 0x80 || i == kMaxLengthBytes) return i + 1 + body_size;
+    }
+  }
 };
 
-// On iOS these browsers use Safari's engine, and are named "CriOS/" and "FxiOS/".
-bool WsWriter::accepts_large_messages(std::string_view user_agent) {
+// On iOS these browsers use Apple's WebSocket library, and are named "CriOS/" and "FxiOS/".
+bool WsWriter::is_tested_browser(std::string_view user_agent) {
   return user_agent.find("Chrome/") != std::string_view::npos ||
          user_agent.find("Firefox/") != std::string_view::npos;
 }
 
 size_t WsWriter::frame_limit(size_t sent) const {
   if (!rules_.browser) return SIZE_MAX;
-  if (!rules_.large_messages) return kBrowserFrame;
+  if (!rules_.tested_browser) return kBrowserFrame;
   return std::clamp(sent, kBrowserFrame, kLargeBrowserMessage);
 }
 
@@ -88,10 +110,51 @@ size_t WsWriter::write_burst(std::span<const iovec> parts, size_t total) {
 size_t WsWriter::write(std::span<const iovec> parts) {
   const size_t total = size_of(parts);
   if (total == 0) return 0;
-  if (!rules_.compression)
-    return rules_.browser && rules_.large_messages ? write_burst(parts, total) : write_plain(parts);
   Cursor cursor{parts};
-  return write_compressed(cursor, total);
+  if (rules_.compression) return write_compressed(cursor, total);
+  if (rules_.frame_per_packet) return write_packets(cursor, total);
+  return rules_.tested_browser ? write_burst(parts, total) : write_plain(parts);
+}
+
+// Passes write_plain() only packets whose size is known. The frame of the last one may continue in the next write.
+size_t WsWriter::write_packets(Cursor& cursor, size_t total) {
+  size_t done = 0;
+  while (done < total && complete_packet_start(cursor)) {
+    size_t size = static_cast<size_t>(frame_left_);
+    Cursor ahead = cursor;
+    ahead.skip(size);
+    for (size_t i = 0; i < kPacketsAtOnce; ++i) {
+      const size_t packet_size = ahead.packet_size();
+      if (packet_size == 0) break;
+      ahead.skip(packet_size);
+      size += packet_size;
+    }
+    if (size == 0) break;
+    size = std::min(size, total - done);
+    std::vector<iovec>& packets = scratch_.message_parts;
+    packets.clear();
+    cursor.take(size, packets);
+    const size_t count = write_plain(packets);
+    done += count;
+    if (count < size) return done;
+  }
+  // The rest is an incomplete fixed header. Refusing it would make the caller wait for room that the socket already has.
+  while (const std::optional<char> byte = cursor.take_byte())
+    packet_start_[packet_start_size_++] = *byte;
+  return total;
+}
+
+// Opens the frame of the packet in packet_start_, if there is one. False: its size is still unknown.
+bool WsWriter::complete_packet_start(const Cursor& cursor) {
+  const std::string_view start(packet_start_.data(), packet_start_size_);
+  if (start.empty()) return true;
+  const size_t size = cursor.packet_size(start);
+  if (size == 0) return false;
+  char head[kHeadRoom];
+  owed_.append(head, write_ws_head(head, kWsFin | kWsBinary, size)).append(start);
+  frame_left_ = size - start.size();
+  packet_start_size_ = 0;
+  return true;
 }
 
 size_t WsWriter::write_plain(std::span<const iovec> parts) {
@@ -118,13 +181,18 @@ size_t WsWriter::write_plain(std::span<const iovec> parts) {
   take(static_cast<size_t>(std::min<uint64_t>(frame_left_, total)), frame_left_);
   if (frame_left_ <= total && !control_.empty()) add(part_of(control_), Whose::control, 0);
   size_t rest = size_of(cursor.parts) - cursor.offset;
-  heads.reserve((rest / frame_limit(0) + 1) * 10);  // iovecs point into it
+  const bool is_per_packet = rules_.frame_per_packet;
+  const size_t most_frames = is_per_packet ? kPacketsAtOnce : rest / frame_limit(0) + 1;
+  heads.reserve(most_frames * 10);  // iovecs point into it
   while (rest > 0) {
-    const size_t size = std::min(rest, frame_limit(burst_bytes_ + total - rest));
+    const size_t frame_size = is_per_packet
+                                  ? cursor.packet_size()
+                                  : std::min(rest, frame_limit(burst_bytes_ + total - rest));
+    const size_t size = std::min(rest, frame_size);
     char* head = heads.data() + heads.size();
     heads.resize(heads.size() + 10);
-    add({head, write_ws_head(head, kWsFin | kWsBinary, size)}, Whose::head, size);
-    take(size, size);
+    add({head, write_ws_head(head, kWsFin | kWsBinary, frame_size)}, Whose::head, frame_size);
+    take(size, frame_size);
     rest -= size;
   }
   return account(below_->write(out));

@@ -6,7 +6,9 @@
 //     longer is pongs, and of pongs only the last counts.
 // I3  Of a compressed message the last byte is not taken before the kernel has all of it (tail_):
 //     the caller goes on waiting, and his deadlines go on counting.
+// I4  packet_start_ holds the taken bytes of an MQTT packet whose size is not known yet. No frame is open then.
 #pragma once
+#include <array>
 #include <cstddef>
 #include <cstdint>
 #include <span>
@@ -31,11 +33,13 @@ class WsWriter {
   struct Rules {
     bool compression = false;
     int window_bits = 15;
-    bool browser = false, safari = false;
-    bool large_messages = false;  // only matters for a browser
+    bool browser = false;
+    bool tested_browser = false;  // implies `browser`
+    // The bytes are MQTT packets, and each gets its own frame. Excludes `browser` and `compression`.
+    bool frame_per_packet = false;
   };
-  // True for the browsers that are tested with messages above nats-server's 4 KiB.
-  static bool accepts_large_messages(std::string_view user_agent);
+  // True for the browsers that are tested with messages above nats-server's 4 KiB, and with fragments of compressed ones.
+  static bool is_tested_browser(std::string_view user_agent);
 
   WsWriter(ByteStream& below, WsScratch::Impl& scratch) : below_(&below), scratch_(scratch) {}
   void write_to(ByteStream& below) { below_ = &below; }
@@ -56,9 +60,11 @@ class WsWriter {
 
  private:
   struct Cursor;
-  bool in_pieces() const { return rules_.browser && !rules_.safari; }
+  bool in_pieces() const { return rules_.tested_browser; }
   size_t write_plain(std::span<const iovec> parts);
   size_t write_compressed(Cursor& cursor, size_t total);
+  size_t write_packets(Cursor& cursor, size_t total);
+  bool complete_packet_start(const Cursor& cursor);
   // `sent`: the bytes of the burst before the frame.
   size_t frame_limit(size_t sent) const;
   size_t write_burst(std::span<const iovec> parts, size_t total);
@@ -74,6 +80,8 @@ class WsWriter {
   int64_t drained_ns_ = 0;    // monotonic: the burst's last write; negative: it was blocked
   uint32_t burst_bytes_ = 0;  // written since the last pause, up to the size of the largest message
   bool tail_ = false;
+  uint8_t packet_start_size_ = 0;
+  std::array<char, 4> packet_start_{};
 };
 
 }  // namespace pipit::net

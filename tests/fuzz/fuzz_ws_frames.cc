@@ -88,7 +88,9 @@ std::string fields_of(const Plan& plan) {
   std::string fields;
   if (plan.is(kCompression)) fields += "Sec-WebSocket-Extensions: permessage-deflate\r\n";
   if (plan.is(kNoMasking)) fields += "Nats-No-Masking: true\r\n";
-  if (plan.is(kBrowser)) fields += "User-Agent: Mozilla/5.0\r\n";
+  if (plan.is(kBrowser))
+    fields += plan.is(kCompression) ? "User-Agent: Mozilla/5.0 Chrome/120.0\r\n"
+                                    : "User-Agent: Mozilla/5.0\r\n";
   return fields;
 }
 

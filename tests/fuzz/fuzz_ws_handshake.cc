@@ -84,8 +84,8 @@ void check_accepted(const Upgrade& outcome, uint8_t how) {
         take("Sec-WebSocket-Extensions: permessage-deflate; server_no_context_takeover; "
              "client_no_context_takeover"));
     require(outcome.window >= kMinWindowBits && outcome.window <= 15);
-    if (outcome.window < 15)
-      require(take("; server_max_window_bits=" + std::to_string(outcome.window)));
+    require(take("; server_max_window_bits=" + std::to_string(outcome.window)) ||
+            outcome.window == 15);
     require(take("\r\n"));
   }
   if (outcome.no_masking) require(take("Nats-No-Masking: true\r\n"));

@@ -1,5 +1,5 @@
 #!/usr/bin/env python3
-"""Programs that people have, with their default settings: mosquitto's tools, paho (Python) and mqtt.js.
+"""Programs that people have, with their default settings: mosquitto's tools, Paho (Python and C) and mqtt.js.
 
 programs_test.py PIPIT [CASE]
 """
@@ -10,6 +10,7 @@ import subprocess
 import sys
 import tempfile
 import urllib.request
+from itertools import islice
 from pathlib import Path
 
 from tests.mqtt.device import Device
@@ -97,6 +98,26 @@ def case_paho(port, _server):
     python = python_with_paho()
     for version in (4, 5):
         equal(run(python, Path(__file__).with_name("paho_client.py"), port, version), b"paho/x 0\npaho/x 1\npaho/x 2\n")
+
+
+def case_paho_c_by_websocket(port, server):
+    """It reads only one packet from a frame. Its keep-alive is long, so that no PINGRESP helps it along."""
+    retained = [f"state{number}" for number in range(5)]
+    device = Device(port)
+    for number, payload in enumerate(retained):
+        device.publish(f"panel/{number}", payload, qos=1, retain=True)
+    url = f"ws://127.0.0.1:{server.port('websocket clients')}/mqtt"
+    for program, version in ("paho_cs_sub", "311"), ("paho_c_sub", "5"):
+        command = ["timeout", PATIENCE_S, need(program), "-c", url, "-t", "panel/#", "-q", 1, "-k", 10 * PATIENCE_S, "-V", version]
+        with subprocess.Popen([*map(str, command)], stdout=subprocess.PIPE, text=True) as panel:
+            try:
+                received = (line.split()[-1] for line in panel.stdout if "\t" in line)  # a tab follows the topic
+                check(sorted(islice(received, len(retained))) == retained, program, "misses retained messages")
+                for payload in "x" * 70_000, "fire":
+                    device.publish("panel/alarm", payload, qos=1)
+                    check(next(received, None) == payload, program, "misses a message of", len(payload), "bytes")
+            finally:
+                panel.terminate()
 
 
 def case_mqtt_js(port, server):

@@ -122,7 +122,7 @@ TEST_CASE("each way to agree on compression gets its own form, and all get the s
   SmallBroker broker(1, compressing());
   SmallBroker::Pipe publisher = broker.client(0);
   SmallBroker::Pipe tcp = broker.client(0, "SUB a tcp\r\n");
-  const std::string browser = std::string(kOffer) + "User-Agent: Mozilla/5.0\r\n";
+  const std::string browser = std::string(kOffer) + "User-Agent: Mozilla/5.0 Chrome/120.0\r\n";
   const std::string window =
       "Sec-WebSocket-Extensions: permessage-deflate; "
       "server_max_window_bits=10\r\n";

@@ -82,7 +82,7 @@ class World {
     if (reader.websocket) {
       std::string fields;
       if (random_.below(2) == 0) fields += "Sec-WebSocket-Extensions: permessage-deflate\r\n";
-      if (random_.below(2) == 0) fields += "User-Agent: Mozilla/5.0\r\n";
+      if (random_.below(2) == 0) fields += "User-Agent: Mozilla/5.0 Chrome/120.0\r\n";
       reader.pipe->feed(test::upgrade_request("/", fields));
     }
     const std::string headers = reader.headers ? "true" : "false";

@@ -5,7 +5,7 @@ if not only_threads
     'http_body_test.cc', 'http_head_test.cc', 'http_response_test.cc',
     'memory_stream_test.cc', 'platform_test.cc', 'sha1_test.cc',
     'tcp_listener_test.cc', 'tcp_stream_test.cc', 'timer_heap_test.cc', 'ws_frame_test.cc',
-    'ws_handshake_test.cc', 'ws_reading_test.cc', 'ws_writing_test.cc')
+    'ws_handshake_test.cc', 'ws_packets_test.cc', 'ws_reading_test.cc', 'ws_writing_test.cc')
   if zlib.found()
     transport_test_files += files('fast_deflate_test.cc', 'ws_deflate_test.cc', 'ws_shared_test.cc')
   endif

@@ -314,23 +314,32 @@ TEST_CASE("more than 64 bytes go out compressed, each write by itself") {
   }
 }
 
-TEST_CASE("compressed frames to a browser are fragments, to Safari one frame") {
+TEST_CASE("compressed frames to a tested browser are fragments, to others one frame") {
   const std::string text = chatter(60000);
-  for (bool safari : {false, true}) {
+  const std::pair<const char*, bool> agents[] = {
+      {"(Macintosh) Chrome/120.0 Safari/537", false},
+      {"(X11; Linux) Gecko/20100101 Firefox/128.0", false},
+      {"(Macintosh) Version/17.0 Safari/605.1", true},
+      {"(iPhone) CriOS/120.0 Mobile/15E148 Safari/604.1", true},
+      {"(iPhone) FxiOS/128.0 Mobile/15E148 Safari/605.1", true},
+      {"(iPhone) Mobile/15E148", true}};
+  for (const auto& each : agents) {
+    const std::string agent = each.first;
+    const bool is_whole = each.second;
+    CAPTURE(agent);
     WsPeer peer(compressing());
-    peer.upgrade(kOffer + "User-Agent: Mozilla/5.0 (Macintosh) " +
-                 (safari ? "Version/17.0 Safari/605.1\r\n" : "Chrome/120.0 Safari/537\r\n"));
+    peer.upgrade(kOffer + "User-Agent: Mozilla/5.0 " + agent + "\r\n");
     CHECK(peer.write(text) == text.size());
     std::string copy = peer.wire->written();
     std::vector<WsFrame> frames;
     while (auto frame = pipit::test::take_frame(copy)) frames.push_back(*frame);
     REQUIRE(frames.size() > 0);
-    CHECK((frames.size() == 1) == safari);
+    CHECK((frames.size() == 1) == is_whole);
     for (size_t i = 0; i < frames.size(); ++i) {
       CHECK(frames[i].op == (i == 0 ? kWsBinary : kWsContinuation));
       CHECK(frames[i].rsv == (i == 0 ? 4 : 0));
       CHECK(frames[i].fin == (i + 1 == frames.size()));
-      if (!safari) CHECK(frames[i].payload.size() <= 4096);
+      if (!is_whole) CHECK(frames[i].payload.size() <= 4096);
     }
     CHECK(sent(peer) == text);
   }

@@ -166,6 +166,20 @@ TEST_CASE("one of the allowed origins must fit, and same_origin too if both are 
   CHECK_FALSE(may("http://a.example"));
 }
 
+TEST_CASE("only an MQTT client may send a key that does not have 16 bytes") {
+  WsHandshakeRules rules;
+  rules.mqtt = true;
+  const std::string key = "AAECAwQFBgcICQoLDA0ODxAR", mqtt = "Sec-WebSocket-Protocol: mqtt\r\n";
+  const std::string fields = without("Sec-WebSocket-Key") + "Sec-WebSocket-Key: " + key + "\r\n";
+  CHECK(get(fields + mqtt, rules).response.find(ws_accept_key(key)) != std::string::npos);
+  CHECK(ask("GET /mqtt HTTP/1.1\r\n" + fields + "\r\n", rules).accepted);
+  CHECK_FALSE(get(fields, rules).accepted);
+  CHECK_FALSE(get(fields + mqtt).accepted);  // without MQTT, it would be a NATS client
+  CHECK_FALSE(get(without("Sec-WebSocket-Key") + mqtt, rules).accepted);
+  CHECK_FALSE(
+      get(without("Sec-WebSocket-Key") + "Sec-WebSocket-Key: !\r\n" + mqtt, rules).accepted);
+}
+
 TEST_CASE("offers of compression are answered by RFC 7692") {
   if (!kDeflateBuilt) return;
   const std::string plain =
@@ -175,7 +189,8 @@ TEST_CASE("offers of compression are answered by RFC 7692") {
   CHECK(offered("Permessage-Deflate; client_max_window_bits") == plain);
   CHECK(offered("permessage-deflate; client_max_window_bits=9; server_no_context_takeover; "
                 "client_no_context_takeover") == plain);
-  CHECK(offered("permessage-deflate; server_max_window_bits=15") == plain);
+  CHECK(offered("permessage-deflate; server_max_window_bits=15") ==
+        plain + "; server_max_window_bits=15");
   CHECK(offered("permessage-deflate; server_max_window_bits=10") ==
         plain + "; server_max_window_bits=10");
   CHECK(offered("permessage-deflate; server_max_window_bits=\"12\"") ==
@@ -208,7 +223,6 @@ TEST_CASE("what the request says of its client is remembered") {
   CHECK(upgrade.response.ends_with("Nats-No-Masking: true\r\n\r\n"));
   CHECK(upgrade.forwarded_for == "10.1.2.3");
   CHECK(upgrade.browser);
-  CHECK(upgrade.safari);
   CHECK(upgrade.path == "/some/path");
   upgrade = get(kGood +
                 "Nats-No-Masking: TRUE\r\nX-Forwarded-For: 10.1.2.3, 10.1.2.4\r\n"
@@ -216,7 +230,6 @@ TEST_CASE("what the request says of its client is remembered") {
   CHECK_FALSE(upgrade.no_masking);
   CHECK(upgrade.forwarded_for.empty());
   CHECK(upgrade.browser);
-  CHECK_FALSE(upgrade.safari);
   CHECK(get(kGood + "X-Forwarded-For: 2001:db8::1\r\n").forwarded_for == "2001:db8::1");
 }
 
