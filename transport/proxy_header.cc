@@ -79,9 +79,11 @@ ProxyParse parse_binary(std::string_view bytes, ProxyHeader& header) {
   if (version != 2) return bad(header, "unsupported version");
   if (command > 1) return bad(header, "unsupported command");
   const bool for_itself = command == 0;
-  if (!for_itself && protocol != 1) return bad(header, "not a stream protocol");
-  if (!for_itself && family > 2) return bad(header, "neither IPv4 nor IPv6");
-  if (for_itself || family == 0) {
+  if (!for_itself && protocol > 2) return bad(header, "unknown transport protocol");
+  if (!for_itself && family > 3) return bad(header, "unknown address family");
+  // By the specification, the socket's address applies to an unspecified family or protocol, and to a Unix socket.
+  const bool has_ip_address = protocol != 0 && (family == 1 || family == 2);
+  if (for_itself || !has_ip_address) {
     header.skip = length;
     return ProxyParse::done;
   }

@@ -15,7 +15,7 @@ enum class ProxyParse : uint8_t { need_more, none, done, bad };
 struct ProxyHeader {
   // For need_more: the most bytes to read next, so that the read ends within the header.
   size_t missing = 0;
-  // For done: nullopt for the proxy's own connection, such as a health check.
+  // For done: nullopt if the header carries no IP address, as for a health check or a client on a Unix socket.
   std::optional<PeerAddress> client;
   size_t skip = 0;              // for done: further header bytes to discard
   std::string_view fault = {};  // bad: why; static text

@@ -285,6 +285,26 @@ def test_proxy_protocol():
     equal([ips for _, _, ips in told[0][:4]], [["192.0.2.1"], ["2001:db8::5"], ["192.0.2.3"], ["192.0.2.4"]])
 
 
+def test_proxy_headers_without_an_ip_address():
+    def header(family_and_protocol, body):
+        return SIGNATURE + struct.pack("!BBH", 0x21, family_and_protocol, len(body)) + body
+
+    ipv4, paths = binary_header("192.0.2.1")[16:], b"/run/a".ljust(108, b"\0") * 2
+    with ServerProcess(PIPIT, config=HEAD + "proxy_protocol: true") as server:
+        port = server.ready().port()
+        for kind, body, address in ((0x00, b"", "127.0.0.2"), (0x00, ipv4, "127.0.0.2"), (0x10, ipv4, "127.0.0.2"),
+                                    (0x31, paths, "127.0.0.2"), (0x32, paths + b"\x04\0\0", "127.0.0.2"),
+                                    (0x12, ipv4, "192.0.2.1")):
+            name = f"{kind:#x} with {len(body)} bytes"
+            client = dial(port, "127.0.0.2", header(kind, body), protocol=0, name=name)
+            check(client.info, name, "is refused")
+            equal(client.flush(), [])
+            equal([(name, c["ip"]) for c in server.json("/connz")["connections"] if c.get("name") == name], [(name, address)])
+        for kind, fault in ((0x41, "unknown address family"), (0x13, "unknown transport protocol")):
+            equal(lines_to_end(dial(port, header=header(kind, ipv4))), [])
+            server.wait_log(fault)
+
+
 def test_configuration():
     def fault(text):
         with ServerProcess(PIPIT, config=text, args=["-t"]) as server:
@@ -301,5 +321,6 @@ tap([
     ("a page whose address failed to log in too often gets HTTP 429", test_a_page_that_guesses_is_refused_as_http),
     ("same_origin behind a proxy that ends TLS", test_same_origin_behind_a_proxy),
     ("the PROXY protocol as in nats-server", test_proxy_protocol),
+    ("a PROXY header without an IP address leaves the socket's address", test_proxy_headers_without_an_ip_address),
     ("limits that cannot hold are refused", test_configuration),
 ])
