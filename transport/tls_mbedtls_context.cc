@@ -6,7 +6,6 @@
 #include <functional>
 
 #include "transport/platform/clock.h"
-#include "transport/platform/error.h"
 #include "transport/platform/random.h"
 #include "transport/platform/system_data.h"
 #include "transport/tls_issuers.h"
@@ -83,9 +82,7 @@ Error wrong_file(const TlsContext::PlaceOf& place_of, const std::string& file, s
 template <class Parse>
 std::string parse_file(const std::string& path, Parse parse) {
   auto read = read_pem_source(path);
-  if (!read)
-    return read.error().code == Errc::exhausted ? "it is larger than 16 MiB"
-                                                : error_text(read.error().sys_errno);
+  if (!read) return read.error().text;
   std::string& text = read.value();
   const bool is_pem =
       text.find("-----BEGIN ") != std::string::npos;  // then the size includes the NUL

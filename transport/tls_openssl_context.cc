@@ -1,6 +1,5 @@
 #include <algorithm>
 #include <array>
-#include <cerrno>
 #include <cstring>
 
 #include "transport/platform/clock.h"
@@ -99,8 +98,7 @@ struct Place {
 Result<std::string> contents(const Place& place) {
   auto text = read_pem_source(place.file);
   if (text) return text;
-  if (text.error().code == Errc::exhausted) return place.wrong_file(": it is larger than 16 MiB");
-  return place.wrong_file(std::string(": ") + strerror(text.error().sys_errno));
+  return place.wrong_file(": " + text.error().text);
 }
 
 ossl::Ptr<X509> parse_certificate(std::string_view der) {

@@ -4,6 +4,7 @@
 #include <cctype>
 
 #include "protocol/base64.h"
+#include "transport/platform/error.h"
 #include "transport/platform/file.h"
 #include "transport/shown_path.h"
 
@@ -48,6 +49,21 @@ std::vector<PemBlock> pem_blocks(std::string_view text) {
   }
 }
 
+bool is_pem_cut_off(std::string_view text) {
+  constexpr size_t kNone = std::string_view::npos;
+  size_t begin = text.find(kBegin);
+  if (begin == kNone) return false;
+  while (begin != kNone) {
+    const size_t next = text.find(kBegin, begin + 1);
+    const std::string_view block = text.substr(begin, next - begin);
+    const size_t end = block.find(kEnd);
+    if (end == kNone || block.find(kDashes, end + kEnd.size()) == kNone) return true;
+    begin = next;
+  }
+  const std::string_view last_line = text.substr(text.find_last_of("\r\n") + 1);
+  return !last_line.empty() && kBegin.starts_with(last_line);
+}
+
 // Damaged PEM counts as text, too, so that no error shows it as a path.
 bool is_pem_text(std::string_view source) {
   constexpr size_t kNone = std::string_view::npos;
@@ -57,9 +73,17 @@ bool is_pem_text(std::string_view source) {
 
 Result<std::string> read_pem_source(const std::string& source) {
   constexpr size_t kMaxBytes = size_t{16} << 20U;
-  if (!is_pem_text(source)) return read_file(source, kMaxBytes);
-  if (source.size() > kMaxBytes) return Error{Errc::exhausted, 0, "read_pem_source", "too large"};
-  return source;
+  const auto failed = [](Errc code, int sys_errno, const char* why) {
+    return Error{code, sys_errno, "read_pem_source", why};
+  };
+  Result<std::string> text = is_pem_text(source) ? source : read_file(source, kMaxBytes);
+  if (text.ok() ? text.value().size() > kMaxBytes : text.error().code == Errc::exhausted)
+    return failed(Errc::exhausted, 0, "it is larger than 16 MiB");
+  if (!text.ok())
+    return failed(Errc::io, text.error().sys_errno, error_text(text.error().sys_errno));
+  if (is_pem_cut_off(text.value()))
+    return failed(Errc::invalid_config, 0, "it is cut off: a PEM block has no END line");
+  return text;
 }
 
 std::string pem_source_name(const std::string& source) {

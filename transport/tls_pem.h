@@ -18,9 +18,13 @@ struct PemBlock {
 // mark, and use any line endings. Unterminated blocks are ignored.
 std::vector<PemBlock> pem_blocks(std::string_view text);
 
+// True if a block lacks its END line, or the text ends within a BEGIN line, as after an interrupted copy.
+bool is_pem_cut_off(std::string_view text);
+
 // A source is the value of an option such as `key_file`: the path of a file, or PEM text.
 bool is_pem_text(std::string_view source);
-// Returns the text itself, or the contents of the file. Errc::exhausted: it is larger than 16 MiB.
+// Returns the text itself, or the contents of the file. Fails if it is unreadable, larger than 16 MiB or cut off; the
+// error's text gives the cause, without the source.
 Result<std::string> read_pem_source(const std::string& source);
 // Names a source in messages, which must never show a key: its path, or a placeholder.
 std::string pem_source_name(const std::string& source);

@@ -3,6 +3,7 @@
 
     generated_certificates_test.py PIPIT [CASE...]
 """
+import signal
 import ssl
 import sys
 import tempfile
@@ -59,6 +60,17 @@ def test_a_certificate_with_the_subject_of_its_ca():
         server.wait_log("certificate: self.signed certificate")
         check(not is_greeted(server.port(), CA.issue("twin", without_key_ids, subject="/CN=authority")))
         server.wait_log("it has the same subject as its CA")
+        check(is_greeted(server.port(), SITE))
+
+
+def test_a_reload_refuses_a_chain_that_is_cut_off():
+    file = Path(FOLDER.name) / "chain.pem"
+    chain = Path(f"{SITE}.pem").read_text() + Path(CA.file).read_text()
+    file.write_text(chain)
+    with running(f"tls {{ {TLS.replace(f'{SITE}.pem', str(file))} }}") as server:
+        file.write_text(chain[:-100])
+        server.send(signal.SIGHUP)
+        check("chain.pem: it is cut off" in server.wait_log(r"(Failed to reload|Reloaded server).*\n")[0])
         check(is_greeted(server.port(), SITE))
 
 

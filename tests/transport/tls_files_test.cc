@@ -118,6 +118,32 @@ TEST_CASE("certificates and keys load as people bring them") {
                  "TLS key"));
 }
 
+TEST_CASE("a file that is cut off is refused, unless it ends between two blocks") {
+  TlsFiles files;
+  const Issued own = issue({.issuer = &files.authority});
+  const std::string first = own.certificate_pem(),
+                    chain = first + files.authority.certificate_pem();
+  TlsOptions options{
+      .certificates = {{chain, own.key_pem()}}, .ca_file = chain, .chain_file = chain};
+  for (std::string* const field : {&options.certificates[0].cert_file, &options.ca_file}) {
+    for (const size_t size : {first.size() + 1, first.size() + 11, first.size() + 20,
+                              first.size() + 100, chain.size() - 20, chain.size() - 2}) {
+      CAPTURE(size);
+      *field = files.dir.write("cut", chain.substr(0, size)).string();
+      CHECK(contains(fault(options), *field + ": it is cut off"));
+    }
+    *field = chain.substr(0, first.size() + 100) + "\n" + own.key_pem();
+    CHECK(contains(fault(options), "it is cut off"));
+    for (const size_t size : {first.size() - 1, first.size(), chain.size() - 1}) {
+      *field = chain.substr(0, size);
+      CHECK(fault(options) == "");
+    }
+  }
+  options.certificates[0].cert_file = first;
+  options.chain_file = chain.substr(0, chain.size() - 100);
+  CHECK(contains(fault(options), "TLS chain_file (PEM text): it is cut off"));
+}
+
 TEST_CASE("a chain is sent whole") {
   TlsLoop loop;
   TlsFiles files;
