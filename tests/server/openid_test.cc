@@ -118,6 +118,27 @@ TEST_CASE("one key that cannot be read leaves the others") {
   CHECK(keys_address(R"({"keys":[)" + good + R"(],"jwks_uri":"https://a/keys"})").empty());
 }
 
+TEST_CASE("a coordinate may lack its leading zero, or have another one") {
+  const auto keys_with = [](const std::string& x) {
+    const std::string number = proto::base64url_encode(x);
+    return parse_keys(R"({"keys":[{"kty":"EC","crv":"P-256","x":")" + number + R"(","y":")" +
+                      number + "\"}]}")
+        .value();
+  };
+  const std::string zero(1, '\0'), digits(31, '\x81');
+  CHECK(keys_with(digits) == keys_with(zero + digits));
+  CHECK(keys_with(zero + digits + "a") == keys_with(digits + "a"));
+  CHECK(keys_with("a" + digits + "a") != keys_with(digits + "a"));
+}
+
+TEST_CASE("a file of PEM keys that is cut off is refused") {
+  const std::string key =
+      "-----BEGIN PUBLIC KEY-----\nMCowBQYDK2VwAyEA11qYAYKxCrfVS/7TyWQHOg7hcvPapiMlrwIaaPcHURo=\n"
+      "-----END PUBLIC KEY-----\n";
+  CHECK(parse_pem_keys(key + key).value().size() == 2);
+  CHECK_FALSE(parse_pem_keys(key + key.substr(0, 50)).ok());
+}
+
 TEST_CASE("a token is known by its header, however that is written") {
   for (const char* header : {R"({"alg":"RS256"})", R"({ "alg" : "RS256" })", "{\r\n\"alg\":\"x\"}",
                              " {\"alg\":\"x\"}", "\n{\"typ\":\"JWT\",\"alg\":\"x\"}"})

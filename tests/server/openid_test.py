@@ -392,6 +392,42 @@ def test_addresses_that_lead_to_the_keys():
             equal(told, dict.fromkeys(told, "PONG"))
 
 
+def fetching(url):
+    return ServerProcess(PIPIT, config=f"""listen: "127.0.0.1:-1"
+        authorization {{ openid {{ issuer: "{ISSUER}", audience: chat, keys_url: "{url}" }} }}""")
+
+
+def test_key_sets_as_providers_write_them():
+    """Each number is padded, and each but Ed25519's has a sign byte. Both documents begin with a byte order mark."""
+    def rewritten(key):
+        fields = key.public()
+        for name in fields.keys() & {"n", "e", "x", "y"}:
+            number = b"\0" * (key is not ED) + base64.urlsafe_b64decode(fields[name] + "==")
+            fields[name] = base64.urlsafe_b64encode(number).decode()
+        return fields
+
+    def answer(handler):
+        document = {"keys": keys} if handler.path == "/keys" else {"jwks_uri": f"{web.address}/keys"}
+        send(handler, json.dumps(document).encode("utf-8-sig"))
+
+    keys = [rewritten(key) for key in (RSA, EC, ED)]
+    with WebServer(answer) as web, fetching(f"{web.address}/discovery") as server:
+        equal([first_answer(server.ready().port(), key.token()) for key in (RSA, EC, ED)], ["PONG"] * 3)
+
+
+def test_discovery_document_that_names_itself():
+    def answer(handler):
+        fetches.append(handler.path)
+        send(handler, json.dumps({"jwks_uri": f"{web.address}/discovery"}).encode())
+
+    for path, expected in (("/discovery", ["/discovery"]), ("/other", ["/other", "/discovery"])):
+        fetches, start = [], time.monotonic()
+        with WebServer(answer) as web, fetching(web.address + path) as server:
+            server.wait_log(r"\[ERR\] openid: \S+/discovery: its jwks_uri names the discovery document itself")
+            equal(fetches[:len(expected)], expected)
+            check(len(fetches) <= len(expected) * (1 + time.monotonic() - start), "more than one attempt a second:", len(fetches))
+
+
 def test_provider_that_comes_later():
     """The broker and the provider start together. More logins than ever wait at a time get in at their first try."""
     is_up = threading.Event()
@@ -616,6 +652,8 @@ CASES = FETCHED if "fetched" in sys.argv else [
     ("one key that cannot be used leaves the others", test_one_key_that_cannot_be_used),
     ("claims are found whose names have points", test_claims_whose_names_have_points),
     ("keys are found by a relative redirect and by a discovery address", test_addresses_that_lead_to_the_keys),
+    ("a key set may have padding, sign bytes and a byte order mark", test_key_sets_as_providers_write_them),
+    ("a discovery document that names itself is reported", test_discovery_document_that_names_itself),
     ("logins wait for a provider that starts later", test_provider_that_comes_later),
     ("a provider that cannot work is refused", test_configuration),
 ]

@@ -240,8 +240,13 @@ void OpenIdAuthenticator::Source::fetch() {
 void OpenIdAuthenticator::Source::take(const Result<std::string>& text,
                                        const web::WebAddress& from) {
   const std::string next = text.ok() ? openid::keys_address(text.value()) : std::string();
-  if (next.empty() || from != address) return finish(text);
+  if (next.empty()) return finish(text);
   const Result<web::WebAddress> at = web::parse_web_address(next);
+  if (at.ok() && at.value() == from)
+    return finish(Error{
+        Errc::io, 0, "OpenIdAuthenticator",
+        from.shown() + ": its jwks_uri names the discovery document itself instead of a key set"});
+  if (from != address) return finish(text);
   const bool safe = at.ok() && (at.value().secure || !address.secure);
   if (!safe)
     return finish(Error{Errc::io, 0, "OpenIdAuthenticator",

@@ -9,6 +9,7 @@
 #include "protocol/json_reader.h"
 #include "server/accounts/auth.h"
 #include "server/crypto/nkey.h"
+#include "server/files/config_encoding.h"
 #include "transport/tls_crypto.h"
 #include "transport/tls_pem.h"
 #include "transport/tls_signature.h"
@@ -56,6 +57,25 @@ constexpr JsonField<KeySetText> kKeySetFields[] = {
 };
 constexpr JsonShape<KeySetText> kKeySetShape{"JWKS", kKeySetFields};
 
+// Returns an error text. Some web servers send the byte order mark of the file that they serve.
+std::string read_key_set(std::string_view json, KeySetText& set) {
+  std::string text;
+  const std::string fault = decode_config(std::string(json), text);
+  return fault.empty() ? proto::read_json_request(text, false, set, kKeySetShape) : fault;
+}
+
+// Some providers pad numbers with '=', although RFC 7515 omits it.
+std::optional<std::string> decode_key_number(std::string_view text) {
+  while (text.ends_with('=')) text.remove_suffix(1);
+  return proto::base64url_decode(text);
+}
+
+// Some providers omit the leading zeros of a coordinate, and others add one as its sign.
+void fit_coordinate(std::string& number) {
+  number.erase(0, number.find_first_not_of('\0'));
+  if (number.size() < kCoordinateSize) number.insert(0, kCoordinateSize - number.size(), '\0');
+}
+
 std::optional<TokenKey> usable(const KeyText& text) {
   if (!text.use.empty() && text.use != "sig") return std::nullopt;
   if (!text.operations.empty() &&
@@ -64,9 +84,12 @@ std::optional<TokenKey> usable(const KeyText& text) {
   const auto made = [&text](Algorithm algorithm, std::string_view name, const std::string& first,
                             const std::string& second) -> std::optional<TokenKey> {
     if (!text.algorithm.empty() && text.algorithm != name) return std::nullopt;
-    std::optional<std::string> a = proto::base64url_decode(first),
-                               b = proto::base64url_decode(second);
+    std::optional<std::string> a = decode_key_number(first), b = decode_key_number(second);
     if (!a || !b || a->empty()) return std::nullopt;
+    if (algorithm == Algorithm::es256) {
+      fit_coordinate(*a);
+      fit_coordinate(*b);
+    }
     return TokenKey{algorithm, text.id, std::move(*a), std::move(*b)};
   };
   if (text.type == "RSA") return made(Algorithm::rs256, "RS256", text.n, text.e);
@@ -108,7 +131,7 @@ Result<std::vector<TokenKey>> parse_pem_keys(std::string_view text) {
           (net::signatures_built() ? "" : ", or needs TLS, which this build leaves out"));
     keys.push_back(std::move(*key));
   }
-  if (keys.empty()) return refused("the PEM block has no end");
+  if (keys.empty() || net::is_pem_cut_off(text)) return refused("a PEM block has no end");
   return keys;
 }
 
@@ -117,7 +140,7 @@ Result<std::vector<TokenKey>> parse_keys(std::string_view json, bool may_be_empt
     return Error{Errc::invalid_argument, 0, "openid::parse_keys", std::move(why)};
   };
   KeySetText set;
-  const std::string fault = proto::read_json_request(json, false, set, kKeySetShape);
+  const std::string fault = read_key_set(json, set);
   if (!fault.empty()) return refused("invalid JWKS: " + fault);
   std::vector<TokenKey> keys;
   const bool has_list = set.keys.text.starts_with('[');
@@ -137,7 +160,7 @@ Result<std::vector<TokenKey>> parse_keys(std::string_view json, bool may_be_empt
 
 std::string keys_address(std::string_view json) {
   KeySetText set;
-  const std::string fault = proto::read_json_request(json, false, set, kKeySetShape);
+  const std::string fault = read_key_set(json, set);
   return fault.empty() && set.keys.text.find('{') == std::string::npos ? set.address
                                                                        : std::string();
 }
