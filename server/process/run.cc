@@ -136,9 +136,10 @@ int signal_servers(const std::string& program, const std::string& command) {
 using Say = std::function<void(LogLevel, const std::string&)>;
 
 bool has_plain_passwords(const Authorization& rules) {
-  const auto plain = [](const User& user) { return !is_password_hash(user.password); };
-  return (!rules.password.empty() && !is_password_hash(rules.password)) ||
-         std::any_of(rules.users.begin(), rules.users.end(), plain);
+  const auto is_plain = [](const std::string& password) {
+    return !password.empty() && !is_password_hash(password);
+  };
+  return is_plain(rules.password) || std::ranges::any_of(rules.users, is_plain, &User::password);
 }
 
 // What there is before it runs.

@@ -54,6 +54,13 @@ def test_pbkdf2():
         check("Plaintext" not in log and "plain text" not in log, log)
 
 
+def test_plaintext_warning_needs_a_plaintext_password():
+    for user, is_warned in (("{ user: page }", False), (f'{{ user: joe, password: "{PBKDF2}" }}', False),
+                            ("{ user: joe, password: s3cret }", True)):
+        with ServerProcess(PIPIT, config=f'listen: "127.0.0.1:-1"\nauthorization {{ users: [{{ user: lamp }}, {user}] }}') as server:
+            equal((user, "Plaintext passwords" in server.ready().stop()[1]), (user, is_warned))
+
+
 def test_sha512_without_loading_openssl():
     with ServerProcess(PIPIT, config=config(SHA512)) as server:
         logs_in_everywhere(server.ready(), SHA512)
