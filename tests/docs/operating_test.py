@@ -10,15 +10,17 @@ import re
 import shlex
 import shutil
 import socket
+import ssl
 import subprocess
 import sys
-from contextlib import contextmanager
+from contextlib import contextmanager, suppress
 from pathlib import Path
 
 from tests.docs.markdown import FIRST_LINE_PATH, METRIC, pages
 from tests.docs.sandbox import ROOT, run_inside
+from tests.mqtt.device import Device
 from tests.support.nats_client import NatsClient
-from tests.support.server_process import PATIENCE_S, Skipped, check, equal, genuine_server, tap, wait_until
+from tests.support.server_process import PATIENCE_S, Skipped, WebSocket, check, connected, equal, genuine_server, tap, wait_until
 
 PAGES = pages(ROOT)
 OPERATING = PAGES["docs/OPERATING.md"]
@@ -149,6 +151,27 @@ def through(proxy, configure, *command):
             wait_until(lambda: " 127.0.0.5/127.0.0.1:" in Path("pipit.log").read_text())
             check("connection refused" in run(f"ORIGIN=https://elsewhere.example {connect} 2>&1 || true"))
             an_event_passes_the_proxy()
+    return case
+
+
+def idle_mqtt_page_survives(path, text, defaults, *command):
+    """A minute in the proxy's configuration becomes a second. `defaults` gives the proxy's own timeouts on that scale."""
+    def scaled(duration):
+        return f" {int(duration[1]) * {'s': 1, 'm': 60, 'h': 3600}[duration[2]] * 1000 // 60}ms"
+
+    def case():
+        needs(command[0])
+        Path(path).write_text(defaults + re.sub(r"(?<!connect) (\d+)([smh])\b", scaled, text()))
+        Path("pages.conf").write_text('jetstream { store_dir: pages }\nmqtt { listen: "127.0.0.1:1883" }\n'
+                                      'websocket { listen: "127.0.0.1:8080", no_tls: true }\n')
+        with running("pipit", "-c", "pages.conf", ready=8080), running(*command, ready=443):
+            tls = ssl.create_default_context(cafile="/etc/ssl/site.pem")
+            line = tls.wrap_socket(connected(443), server_hostname="example.org")
+            page = Device(WebSocket(line, ["Sec-WebSocket-Protocol: mqtt"], path="/mqtt", host="example.org"), "page", keep_alive=600)
+            # The proxy closes a connection without a request after its minute, by which time the page has been idle for longer.
+            with connected(443) as silent, suppress(ConnectionResetError):
+                equal(silent.recv(1), b"")
+            equal(page.waiting(), [])
     return case
 
 
@@ -439,6 +462,15 @@ CASES = [
      through("haproxy", lambda: install("haproxy.cfg"), "haproxy", "-f", "/etc/haproxy/haproxy.cfg")),
     ("pages connect through Caddy",
      through("caddy", lambda: install("Caddyfile"), "caddy", "run", "--config", "/etc/caddy/Caddyfile")),
+    ("an idle MQTT page survives nginx",
+     idle_mqtt_page_survives("/etc/nginx/conf.d/site.conf", lambda: write("/etc/nginx/conf.d/site.conf", "nginx"),
+                             "proxy_read_timeout 1s; proxy_send_timeout 1s; send_timeout 1s; client_header_timeout 1s;\n",
+                             "nginx", "-g", "daemon off;")),
+    ("an idle MQTT page survives HAProxy",
+     idle_mqtt_page_survives("idle.cfg", lambda: example("haproxy.cfg"), "", "haproxy", "-f", "idle.cfg")),
+    ("an idle MQTT page survives Caddy",
+     idle_mqtt_page_survives("Caddyfile", lambda: example("Caddyfile"),
+                             "{\nservers {\ntimeouts {\nread_header 1s\nidle 1s\n}\n}\n}\n", "caddy", "run")),
     ("a leaf node joins its hub", a_leaf_node_joins_its_hub),
     ("an outbox bridges an outage", an_outbox_bridges_an_outage),
     ("NATS clients connect through HAProxy", nats_clients_connect_through_haproxy),
