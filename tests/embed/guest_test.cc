@@ -177,7 +177,7 @@ TEST_CASE("a German locale changes no number and no date") {
   const std::string command = "localedef -i de_DE -f ISO-8859-1 " + folder.path().string() + "/de";
   // NOLINTNEXTLINE(cert-env33-c,concurrency-mt-unsafe,bugprone-command-processor)
   if (std::system((command + " 2>/dev/null").c_str()) != 0) {
-    MESSAGE("skipped: this system cannot make a German locale");
+    MESSAGE("skipped: the system has no German locale");
     return;
   }
   CHECK(in_child([&] {

@@ -15,11 +15,13 @@ ACCEPTED = (
     r"^(OLD_PIPIT|PIPIT_0_4|HUB_SERVERS) is not set",
 )
 TAP_SKIP = re.compile(r"^(?:ok\b[^#\n]*|1\.\.0 *)# *(?:skip|todo)\b *(.*)", re.IGNORECASE | re.MULTILINE)
+# A doctest case that finds out while it runs that it cannot test anything says MESSAGE("skipped: REASON"), and returns.
+DOCTEST_SKIP = re.compile(r"\bMESSAGE: skipped: (.*)")
 
 
 def skip_reasons(result: str, output: str) -> list[str]:
     """One reason for each skipped case. Details after a colon are cut, so that equal causes form a group."""
-    reasons: list[str] = TAP_SKIP.findall(output)
+    reasons: list[str] = TAP_SKIP.findall(output) + DOCTEST_SKIP.findall(output)
     if result == "SKIP" and not reasons:
         reasons = [output.strip().rpartition("\n")[2]]
     return [reason.partition(": ")[0].strip() or "no reason given" for reason in reasons]

@@ -14,7 +14,7 @@ import sys
 from collections import Counter
 from pathlib import Path
 
-from tests.tidy.skips import skip_reasons
+from tests.tidy.skips import DOCTEST_SKIP, skip_reasons
 
 DOCTEST = re.compile(r"test cases:\s*(\d+)\s*\|\s*(\d+) passed\s*\|\s*(\d+) failed")
 TAP_POINT = re.compile(r"^(not )?ok\b[^#\n]*(#\s*(?:skip|todo)\b)?", re.IGNORECASE | re.MULTILINE)
@@ -35,7 +35,8 @@ def count(test):
     passed = failed = skipped = 0
     cases = DOCTEST.findall(output)
     if cases:
-        passed = sum(int(case[1]) for case in cases)
+        skipped = len(DOCTEST_SKIP.findall(output))
+        passed = sum(int(case[1]) for case in cases) - skipped
         failed = sum(int(case[2]) for case in cases)
     elif TAP_PLAN.search(output):
         for bad, directive in TAP_POINT.findall(output):

@@ -5,7 +5,7 @@ import tempfile
 import unittest
 from pathlib import Path
 
-from tally import count, last_words, skip_table, tally
+from tally import count, last_words, skip_reasons, skip_table, tally
 
 
 def ran(result, stdout=""):
@@ -26,6 +26,11 @@ class Tally(unittest.TestCase):
     def test_doctest_and_tap_count_what_is_in_them(self):
         self.assertEqual(count(ran("FAIL", CASES)), (29, 2, 0))
         self.assertEqual(count(ran("FAIL", POINTS)), (1, 1, 1))
+
+    def test_a_doctest_case_can_skip_itself(self):
+        test = ran("FAIL", "a_test.cc:12: MESSAGE: skipped: no mount\n" + CASES)
+        self.assertEqual(count(test), (28, 2, 1))
+        self.assertEqual(skip_reasons(test["result"], test["stdout"]), ["no mount"])
 
     def test_a_crash_after_all_cases_passed_is_a_failure(self):
         self.assertEqual(count(ran("FAIL", CASES.replace("2 failed", "0 failed"))), (29, 1, 0))

@@ -119,7 +119,10 @@ TEST_CASE("a folder is in its place, whatever its inode number is by now") {
     same = vfs.value()->check_place({}).ok();
   })
       .join();
-  if (!mounted) MESSAGE("no other file system can be mounted here");
+  if (!mounted) {
+    MESSAGE("skipped: no other file system can be mounted here");
+    return;
+  }
   CHECK(same);
   CHECK(vfs.value()->list().value().empty());
 }
