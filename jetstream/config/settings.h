@@ -83,8 +83,8 @@ struct Settings {
   std::shared_ptr<DamageLog> damage = std::make_shared<DamageLog>();  // of all accounts
   // Of all accounts. Null only if no Host has publish_results().
   std::shared_ptr<DroppedCopies> dropped_copies;
-  bool serves_mqtt =
-      false;  // so the server loads the stored sessions when their streams have opened
+  // True: the server loads the stored MQTT sessions when their streams have opened.
+  bool serves_mqtt = false;
   // [the worker] Why a client may not delete a consumer, because a part of the server depends on that consumer; empty: it
   // may. Null: each consumer may be deleted.
   std::function<std::string(const std::string& account, std::string_view stream,
