@@ -306,10 +306,6 @@ ApiOutcome Api::account_info(ApiCall& call) {
 
 ApiOutcome Api::cluster_only(ApiCall&) { return api_error(JsErr::cluster_required); }
 
-ApiOutcome Api::not_built(ApiCall&) {
-  return ApiError{501, 0, "not built yet in this version of pipit"};
-}
-
 ApiOutcome Api::unknown(ApiCall&) { return api_error(JsErr::bad_request); }
 
 }  // namespace pipit::js

@@ -42,7 +42,7 @@ class Api {
   // Is a request with this response told to whoever audits? Not each message that somebody reads.
   static bool is_audited(const ApiRequest& request, std::string_view response);
 
-  // [start] Without it there are no snapshots and restores. Outlives this.
+  // [start] Call it before the first snapshot or restore. `backups` outlives this.
   void set_backups(BackupApi& backups) { backups_ = &backups; }
 
   // [start] Between two steps of a request that takes long, this worker executes other requests. Outlives the requests.
@@ -102,7 +102,6 @@ class Api {
   ApiOutcome replay(ApiCall& call);
   // What is not there.
   ApiOutcome cluster_only(ApiCall& call);
-  ApiOutcome not_built(ApiCall& call);
   ApiOutcome unknown(ApiCall& call);
 
   ApiOutcome find(const ApiCall& call, SetupRef& out) const;

@@ -21,7 +21,6 @@ ApiOutcome Api::stream_snapshot(ApiCall& call) {
       is_reserved_destination(request.deliver_subject))
     return api_error(JsErr::snapshot_deliver_subject_invalid);
   if (ApiOutcome refused = check_destination(call.headers, request.deliver_subject)) return refused;
-  if (backups_ == nullptr) return not_built(call);
   if (defers_for_writes(call)) return {};
   BackupApi::Snapshot snapshot;
   if (ApiOutcome failed = backups_->snapshot(
@@ -41,7 +40,6 @@ ApiOutcome Api::stream_restore(ApiCall& call) {
       !fault.empty())
     return api_error(JsErr::invalid_json, fault);
   if (ApiOutcome refused = check_restore(call.headers)) return refused;
-  if (backups_ == nullptr) return not_built(call);
   SetupRef stream;
   if (ApiOutcome refused = restore_checked(call.stream, std::move(config), stream)) return refused;
   std::string deliver_subject;

@@ -15,7 +15,6 @@ NEWER = {"compression", "consumer_limits", "allow_msg_ttl", "metadata", "ts", "l
          "reserved_memory", "reserved_storage"}
 # What 2.14 does not say of copies.
 SINCE_2_15 = re.compile(r' ~identity|(?<="lag":0),"seq":\d+')
-NOT_BUILT = "not built yet"
 
 
 @dataclass
@@ -104,7 +103,7 @@ class Conversation:
         self.lines = path.read_text().splitlines()
         self.steps, self.jetstream, self.more = [], [], [IMPORTED] if imported else []
         self.imported, self.own_account = imported, ""
-        self.only = self.needs = ""
+        self.only = ""
         self.old = self.before_2_15 = False
         self.server = self.client = self.taken = self.time = None
         self.pin = self.asked = b""
@@ -121,8 +120,6 @@ class Conversation:
             self.only = rest
         elif verb == "own-account":
             self.own_account = rest
-        elif verb == "needs":
-            self.needs = rest
         elif verb == "jetstream|":
             self.jetstream.append(rest)
         elif verb == "|":
@@ -151,8 +148,6 @@ class Conversation:
                     if step.tag not in (None, version):
                         continue
                     got = self._answers(step, version, record)
-                    if self.needs and any(NOT_BUILT in answer for answer in got):
-                        raise Skipped(f"this build lacks the feature: {self.needs}")
                     if self._holds(step, version, got):
                         continue
                     if not record:
