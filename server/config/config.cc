@@ -47,7 +47,7 @@ namespace {
 
 using Type = ConfigValue::Type;
 
-// What nats-server knows and Pipit does not have yet.
+// What nats-server knows and Pipit does not support.
 constexpr std::string_view kTopNotBuilt[] = {"gateway", "ocsp", "ocsp_cache", "trace_headers"};
 
 constexpr const char* kNameWithSpaces = "server name cannot contain spaces";

@@ -1,8 +1,8 @@
 // Config: a nats-server configuration file -> Options, with file, line and column in every error,
 // also in those that are found later (config_origins.h).
 //
-// All faults are collected, none stops the reading of the rest. What Pipit has not built yet
-// (accounts, leafnodes, ...) is an error that says so, never ignored.
+// All faults are collected, none stops the reading of the rest. A feature that Pipit does not
+// support, such as gateways, is an error that says so, and is never ignored.
 #pragma once
 #include <cstdint>
 #include <memory>

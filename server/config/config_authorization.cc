@@ -25,7 +25,7 @@
 namespace pipit {
 namespace {
 
-// Keys that nats-server knows and Pipit does not have yet.
+// Keys that nats-server knows and Pipit does not support.
 constexpr std::array<std::string_view, 1> kAuthorizationNotBuilt = {"auth_hook"};
 
 constexpr const char* kTokenAndUser = "a token and a user with password cannot both be used";

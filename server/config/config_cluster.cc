@@ -34,8 +34,8 @@ class ClusterReader : private ConfigReader {
       table[key] = ignored;
     walk(v, table, {}, "cluster");
     if (const std::string other = foreign_route(routes, port); !other.empty())
-      error(v.at, "\"cluster\" is not built in this version of pipit; the route " + other +
-                      " leads to another server" + unsupported_key_advice("routes"));
+      error(v.at, "\"cluster\" is not supported; the route " + other + " leads to another server" +
+                      unsupported_key_advice("routes"));
     else
       faults_.notices.push_back(v.at.error(routes.empty() ? kAloneInCluster : kOnlyMember));
   }

@@ -100,7 +100,7 @@ void ConfigReader::walk(const ConfigValue& map, const Table& table,
     } else if (contains(not_built, proto::lowered(entry.key))) {
       if (asks_for_nothing(entry.value)) return;
       error(entry.value.at, "\"" + entry.key + "\"" + (block.empty() ? "" : " in ") +
-                                std::string(block) + " is not built in this version of pipit" +
+                                std::string(block) + " is not supported" +
                                 unsupported_key_advice(entry.key));
     } else if (!entry.used_as_variable) {
       std::vector<std::string_view> known;

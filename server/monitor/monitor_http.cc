@@ -411,8 +411,8 @@ void MonitorHttp::Impl::serve(uint64_t id, const net::HttpHead& head) {
   }
   if (path == "/subscriptionsz") path = "/subsz";
   if (std::find(kPagesNotBuilt.begin(), kPagesNotBuilt.end(), path) != kPagesNotBuilt.end())
-    return reply(id, response(501, kText, "pipit does not have " + std::string(path) + " yet\n", "",
-                              head_only));
+    return reply(id,
+                 response(501, kText, std::string(path) + " is not supported\n", "", head_only));
   if (path == "/raftz")
     return reply(id, response(404, kText, "No Raft nodes registered", "", head_only));
   const auto* const found = std::find_if(kPages.begin(), kPages.end(),

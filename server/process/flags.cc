@@ -130,9 +130,8 @@ void judge_routes(Parsed& p) {
     std::from_chars(p.cluster_listen.data() + colon + 1,
                     p.cluster_listen.data() + p.cluster_listen.size(), port);
   if (const std::string other = foreign_route(p.routes, port); !other.empty())
-    p.fail(
-        "flag -routes asks for something that is not built in this version of pipit: the route " +
-        other + " leads to another server" + unsupported_key_advice("routes"));
+    p.fail("flag -routes asks for a cluster, which is not supported: the route " + other +
+           " leads to another server" + unsupported_key_advice("routes"));
   else
     p.flags.notices = {std::string("flag -routes: ") + kOnlyMember};
 }

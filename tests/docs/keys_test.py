@@ -95,7 +95,7 @@ def keys_are_those_of_the_program():
         told = {key for row in section.rows for key in row.keys}
         words = sorted({*WORDS, *told})
         accepted = set(words) - {key for key, text in errors(section, [(word, "true") for word in words])
-                                 if re.match(rf'unknown field "{key}"|"{key}".* is not built', text)}
+                                 if re.match(rf'unknown field "{key}"|"{key}".* is not supported', text)}
         faults += [f"`{key}` needs a row under '{section.heading}'" for key in sorted(accepted - told)]
         faults += [f"`{key}` under '{section.heading}' is not accepted" for key in sorted(told - accepted)]
     check(not faults, "docs/KEYS.md:\n" + "\n".join(faults))

@@ -1,6 +1,6 @@
 #!/usr/bin/env python3
 """Proves that pipit knows every key and every flag that nats-server knows: each is built, refused as not
-built, or has no meaning here, but none is an "unknown field".
+supported, or has no meaning here, but none is an "unknown field".
 
     config_keys_test.py PIPIT
 

@@ -34,7 +34,7 @@ ENVIRONMENT = {
 
 # What only one of the two accepts.
 VERDICTS = {
-    "pipit does not have it yet and says so": """
+    "pipit does not support it and says so": """
         not_built_cluster not_built_jetstream_key""",
     "nats-server has no such key": "reactors",
     "TLS without a certificate would serve nobody": "tls_empty",

@@ -1,4 +1,4 @@
-// Proves what the keys of a configuration file set, that nothing wrong or not built goes by unsaid,
+// Proves what the keys of a configuration file set, that nothing wrong or unsupported goes by unsaid,
 // and that contradictions between fields are found.
 #include "server/config/config.h"
 
@@ -319,17 +319,16 @@ TEST_CASE("keys count in any case, and of equal ones the last alone is looked at
   CHECK(error_of("port: 4333\nport: x") == "f:2:1: expected an integer, found a string");
 }
 
-TEST_CASE("what is not built is refused by name and never ignored") {
+TEST_CASE("what is not supported is refused by name and never ignored") {
   std::istringstream keys(
       "gateway ocsp ocsp_cache "
       "trace_headers");
   for (std::string key; keys >> key;)
     for (const char* value : {"{ a: b }", "[ a ]", "text", "7", "true"})
       CHECK(error_of("\n" + key + ": " + value)
-                .starts_with("f:2:1: \"" + key + "\" is not built in this version of pipit"));
+                .starts_with("f:2:1: \"" + key + "\" is not supported"));
   CHECK(error_of("authorization { auth_hook: [ a ] }")
-            .starts_with(
-                "f:1:17: \"auth_hook\" in authorization is not built in this version of pipit"));
+            .starts_with("f:1:17: \"auth_hook\" in authorization is not supported"));
 }
 
 TEST_CASE("what has no meaning here is told and stops nothing") {
@@ -427,7 +426,7 @@ TEST_CASE("a cluster without routes is a single server, one with routes is refus
     CHECK(r.faults.notices[0] == "f:2:1" + alone);
   }
   CHECK(error_of("cluster { port: 6222, routes: [ \"nats://a:6222\" ] }")
-            .starts_with("f:1:1: \"cluster\" is not built in this version of pipit; the route "
+            .starts_with("f:1:1: \"cluster\" is not supported; the route "
                          "a:6222 leads to another "
                          "server"));
   CHECK(error_of("cluster { name: \"a b\" }") == "f:1:11: cluster name cannot contain spaces");
@@ -519,8 +518,7 @@ TEST_CASE("a limit of 0 in a jetstream block is the default, what clusters need 
 TEST_CASE("what would encrypt streams is refused, never ignored") {
   for (const char* key : {"key", "ek", "prev_key", "cipher", "tpm"})
     CHECK(error_of("jetstream { " + std::string(key) + ": x }")
-              .starts_with("f:1:13: \"" + std::string(key) +
-                           "\" in jetstream is not built in this version of pipit"));
+              .starts_with("f:1:13: \"" + std::string(key) + "\" in jetstream is not supported"));
   CHECK(error_of("jetstream: maybe") ==
         "f:1:1: expected \"enabled\" or \"disabled\", found \"maybe\"");
   CHECK(error_of("jetstream { domain: \"a.b\" }") ==

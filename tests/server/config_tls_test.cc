@@ -94,8 +94,7 @@ TEST_CASE("a tls block is refused for what is wrong in it, at its place") {
     CHECK(error_of("verify: " + std::string(verify)) ==
           "f:2:1: expected 'verify' to be a boolean or 'optional'");
   CHECK(error_of("fish: 3") == "f:2:1: unknown field \"fish\"");
-  CHECK(error_of("ocsp_peer: true")
-            .starts_with("f:2:1: \"ocsp_peer\" in tls is not built in this version of pipit"));
+  CHECK(error_of("ocsp_peer: true").starts_with("f:2:1: \"ocsp_peer\" in tls is not supported"));
   CHECK(error_of("pinned_certs: [ zz ]").starts_with("f:2:17: \"zz\" does not look like"));
   CHECK(error_of("cipher_suites: [ ]") == "f:2:1: the list cannot be empty");
   for (const char* verify : {"verify: true", "verify: optional"})

@@ -172,13 +172,12 @@ TEST_CASE("what is no number is bad usage, what is out of range a failure") {
           "flag -reactors must be between 1 and 64");
 }
 
-TEST_CASE("a flag for what is not built is refused by name, unless it says no") {
+TEST_CASE("a flag for what is not supported is refused by name, unless it says no") {
   for (const Args& args :
        {Args{"--routes", "nats://x:y@127.0.0.1:1"},
         Args{"--cluster", "nats://0.0.0.0:2", "--routes", "nats://127.0.0.1:2,127.0.0.1:1"}})
     CHECK(refused(args, Action::fail)
-              .starts_with("flag -routes asks for something that is not built in this version of "
-                           "pipit: the route "
+              .starts_with("flag -routes asks for a cluster, which is not supported: the route "
                            "127.0.0.1:1 leads to another server"));
   applied({"-js=false", "--tls=false", "--syslog=0", "--profile=0", "--connect_retries", "0"});
   applied({"--routes", "", "--cluster_name="});  // variables of a script that are not set
@@ -204,7 +203,8 @@ TEST_CASE("--routes that lead to the server itself make a single server") {
                                    "--cluster", "nats://0.0.0.0:6222", "--cluster_name", "birds"});
   CHECK(flags.action == Action::run);
   REQUIRE(flags.notices.size() == 1);
-  CHECK(flags.notices[0].starts_with("flag -routes: all routes of the cluster lead to this server"));
+  CHECK(
+      flags.notices[0].starts_with("flag -routes: all routes of the cluster lead to this server"));
   CHECK(applied({"--cluster_name", "birds"}).options.cluster_name == "birds");
 }
 

@@ -103,10 +103,10 @@ def a_head_only(server):
     check(status(head) == "HTTP/1.1 200 OK" and body == "", head, body)
 
 
-def what_is_not_built(server):
+def what_is_not_supported(server):
     for path in ("/ipqueuesz", "/stacksz", "/debug/vars", "/expvarz", "/profilez"):
         code, _, body = server.get(path)
-        check(code == 501 and path in body, path, code, body)
+        check(code == 501 and f"{path} is not supported" in body, path, code, body)
 
 
 def paths_that_need_cleaning(server):
@@ -270,7 +270,7 @@ CASES = [
     ("of pipelined requests the first is answered", pipelined_requests),
     ("a body is refused and not waited for", a_body_that_nobody_wants),
     ("HEAD gets no body", a_head_only),
-    ("endpoints that are not built say so", what_is_not_built),
+    ("endpoints that are not supported say so", what_is_not_supported),
     ("paths with more slashes or dots than needed lead to the endpoint", paths_that_need_cleaning),
     ("a head of 60 KB is read", a_long_head),
     ("who hangs up early harms nobody", who_hangs_up),

@@ -73,7 +73,7 @@ def exit_codes():
     equal(run("foo"), (1, "", 'pipit: unrecognized command: "foo"\n'))
     code, _, err = run("--routes", "nats://127.0.0.1:1")
     equal(code, 1)
-    check("routes" in err and "not built" in err, err)
+    check("routes" in err and "not supported" in err, err)
     code, _, err = run("-c", "/no/such/file")
     equal(code, 1)
     check("/no/such/file" in err, err)

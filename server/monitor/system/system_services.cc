@@ -317,7 +317,7 @@ void SystemServices::no_groups(const Question& question) { reply(question, "{}")
 
 // Without a reply, the client would assume a missing permission.
 void SystemServices::not_built(const Question& question) {
-  refuse(question, 501, "pipit does not have " + std::string(question.service->name));
+  refuse(question, 501, std::string(question.service->name) + " is not supported");
 }
 
 void SystemServices::identity(const Question& question) {
