@@ -38,6 +38,7 @@ class TlsContext {
     // certificate that the server can verify, mbed TLS the first of all.
     TlsOptions policy = {};
     bool insecure = false;  // takes any certificate of the server
+    PlaceOf place_of = {};  // for the files of `policy.certificates`
   };
   // For the client's end: it trusts the certificates in `ca_file`, or the system's authorities if that
   // is empty.

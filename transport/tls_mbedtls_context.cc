@@ -394,7 +394,7 @@ Result<std::shared_ptr<const TlsContext>> TlsContext::load_client(const std::str
     return wrong(std::move(fault));
   mbed::set_min_version(config, policy.min_version == "1.3");
   for (const TlsCertificate& files : policy.certificates) {
-    auto pair = load_pair(files, {});
+    auto pair = load_pair(files, options.place_of);
     if (!pair.ok()) return pair.take_error();
     impl->pairs.push_back(std::move(pair).value());
     mbed::Pair& own = *impl->pairs.back();

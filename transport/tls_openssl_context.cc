@@ -502,7 +502,7 @@ Result<std::shared_ptr<const TlsContext>> TlsContext::load_client(const std::str
   if (!pins.ok()) return pins.take_error();
   impl->pins = std::move(pins).value();
   for (const TlsCertificate& files : policy.certificates) {
-    auto pair = load_pair(files, {});
+    auto pair = load_pair(files, options.place_of);
     if (!pair.ok()) return pair.take_error();
     const ossl::Pair& own = impl->pairs.emplace_back(std::move(pair).value());
     if (lib.SSL_CTX_use_cert_and_key(context, own.own(), own.key.get(), own.between.get(), 1) != 1)

@@ -110,6 +110,7 @@ void OptionsReader::websocket(const ConfigValue& v) {
   };
   const auto headers = [this, &w](const ConfigValue& value) {
     if (!expect(value, Type::map)) return;
+    note(&w.headers, value.at);
     for (const ConfigEntry& e : value.entries) {
       if (!expect(e.value, Type::string)) continue;
       if (const std::string fault = fault_of_header(e.key, e.value.text); !fault.empty())
@@ -338,7 +339,7 @@ void OptionsReader::top(ConfigValue& root) {
     };
   walk(root, all, kTopNotBuilt, "");
   warn_of_repeated_blocks(root, faults_);
-  complete_operators(o_);
+  complete_operators(origins_);
   open_global_account(root, o_);
   default_for_zero(o_);
   if (root.entries.empty())
@@ -478,7 +479,8 @@ void validate_core(const Options& options, PartSet parts, ConfigFaults& faults) 
                       "lame duck grace period must be strictly lower than the lame duck duration"));
   if (!is_valid_name(options.server_name)) fault(at(options.server_name), kNameWithSpaces);
   if (options.reactors > Mailbox::kMaxReactors)
-    fault(nullptr, "reactors must be at most " + std::to_string(Mailbox::kMaxReactors));
+    fault(at(options.reactors),
+          "reactors must be at most " + std::to_string(Mailbox::kMaxReactors));
   if (options.loop != nullptr && options.reactors != 1)
     fault(at(options.reactors), "reactors must be 1 on the application's event loop, not " +
                                     std::to_string(options.reactors));
@@ -504,7 +506,8 @@ void validate_core(const Options& options, PartSet parts, ConfigFaults& faults) 
     if (const std::string text = fault_of_origin(origin); !text.empty())
       fault(at(options.websocket.allowed_origins), text);
   for (const auto& [name, value] : options.websocket.headers)
-    if (const std::string text = fault_of_header(name, value); !text.empty()) fault(nullptr, text);
+    if (const std::string text = fault_of_header(name, value); !text.empty())
+      fault(at(options.websocket.headers), text);
   if (const std::string& folder = options.websocket.files;
       !folder.empty() && net::PublicFile(folder, "").kind() != net::PublicFile::Kind::folder)
     fault(at(folder), "websocket: files: there is no folder " + proto::quoted(folder));
@@ -522,9 +525,12 @@ void validate_core(const Options& options, PartSet parts, ConfigFaults& faults) 
       fault(at(*address),
             "cannot advertise \"" + net::shown_url(*address) + "\": expected host:port");
   if (options.max_pending <= 0 || options.max_control_line == 0)
-    fault(nullptr, "max_pending and max_control_line must be positive");
-  if (options.ping_interval_ns <= 0) fault(nullptr, "ping_interval must be positive");
-  if (options.write_deadline_ns <= 0) fault(nullptr, "write_deadline must be positive");
+    fault(at(options.max_pending, options.max_control_line),
+          "max_pending and max_control_line must be positive");
+  if (options.ping_interval_ns <= 0)
+    fault(at(options.ping_interval_ns), "ping_interval must be positive");
+  if (options.write_deadline_ns <= 0)
+    fault(at(options.write_deadline_ns), "write_deadline must be positive");
 }
 
 }  // namespace pipit

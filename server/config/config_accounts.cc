@@ -248,7 +248,7 @@ void AccountsReader::jetstream(const ConfigValue& v, AccountOptions& out) {
 
 void AccountsReader::mappings(const ConfigValue& v, AccountOptions& out) {
   if (!expect(v, Type::map)) return;
-  out.mappings.reserve(out.mappings.size() + v.entries.size());
+  make_room(out.mappings, v.entries.size());
   for (const ConfigEntry* const each : v.distinct()) {
     const ConfigEntry& entry = *each;
     if (entry.used_as_variable) continue;
@@ -283,8 +283,8 @@ void AccountsReader::target(const ConfigValue& v, MappingTarget& out) {
 
 void AccountsReader::exports(const ConfigValue& v, AccountOptions& out) {
   if (!expect(v, Type::array)) return;
-  out.stream_exports.reserve(v.items.size());
-  out.service_exports.reserve(v.items.size());
+  make_room(out.stream_exports, v.items.size());
+  make_room(out.service_exports, v.items.size());
   for (const ConfigValue& item : v.items)
     if (expect(item, Type::map)) one_export(item, out);
 }
@@ -376,8 +376,8 @@ void AccountsReader::latency(const ConfigValue& v, ServiceLatency& out) {
 
 void AccountsReader::imports(const ConfigValue& v, AccountOptions& out) {
   if (!expect(v, Type::array)) return;
-  out.stream_imports.reserve(v.items.size());
-  out.service_imports.reserve(v.items.size());
+  make_room(out.stream_imports, v.items.size());
+  make_room(out.service_imports, v.items.size());
   for (const ConfigValue& item : v.items)
     if (expect(item, Type::map)) one_import(item, out);
 }

@@ -49,14 +49,14 @@ void validate_auth_callout(const Options& options, ConfigFaults& faults) {
   const AuthCalloutOptions& callout = options.auth_callout;
   if (!callout.enabled()) return;
   const auto fault = [&](const auto& field, std::string_view text) {
-    faults.errors.push_back(error_at(position_of(options, field), text));
+    faults.errors.push_back(error_at(position_of(options, field, callout.issuer), text));
   };
   if (!nkey::is_public(callout.issuer, nkey::Kind::account))
     fault(callout.issuer, "the issuer of auth_callout has to be the public key of an account");
   if (!callout.xkey.empty() && !nkey::is_public(callout.xkey, nkey::Kind::curve))
     fault(callout.xkey, "the xkey of auth_callout has to be a public curve key");
   if (callout.auth_users.empty())
-    fault(callout.issuer, "auth_callout needs auth_users, who log in without it");
+    fault(callout.auth_users, "auth_callout needs auth_users, who log in without it");
   if (options.operators.enabled())
     fault(callout.issuer, "in operator mode, configure the auth callout in the account's JWT");
   const Authorization& all = options.authorization;

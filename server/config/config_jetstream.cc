@@ -223,7 +223,11 @@ void JetStreamReader::block(const ConfigValue& v) {
   const Handler memory = bytes(o_.max_memory_store, -1);
   const Handler file = bytes(o_.max_file_store, -1);
   const Handler folder = text(o_.store_dir);
-  const Handler sync_policy = [this](const ConfigValue& value) { sync(value); };
+  const ConfigValue* policy = nullptr;
+  const Handler sync_policy = [this, &policy](const ConfigValue& value) {
+    policy = &value;
+    sync(value);
+  };
   int64_t number = 0;
   std::string name;
   // Of clusters: taken and without a meaning here.
@@ -261,6 +265,8 @@ void JetStreamReader::block(const ConfigValue& v) {
       {"unique_tag", ignored_text},
       {"extension_hint", ignored_text}};
   walk(v, table, kJetstreamNotBuilt, "jetstream");
+  // Not in the handler, because walk() recognises aliases by the single field that they note.
+  if (policy != nullptr) note(&o_.sync_always, policy->at);
 }
 
 }  // namespace
@@ -304,9 +310,12 @@ void validate_jetstream(const Options& options, ConfigFaults& faults) {
                   faults);
   validate_claims(options, js.max_memory_store, "max_memory_store", &AccountJetStream::max_memory,
                   faults);
-  if (js.sync_interval_ns <= 0) faults.errors.push_back("sync_interval must be positive");
+  if (js.sync_interval_ns <= 0)
+    faults.errors.push_back(place_of(options, js.sync_interval_ns) +
+                            "sync_interval must be positive");
   if (js.compact_interval_ns != 0 && js.compact_interval_ns < kNsPerSecond)
-    faults.errors.emplace_back("compact_interval must be at least 1s, or off");
+    faults.errors.push_back(place_of(options, js.compact_interval_ns) +
+                            "compact_interval must be at least 1s, or off");
 }
 
 }  // namespace pipit

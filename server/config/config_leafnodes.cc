@@ -73,10 +73,16 @@ class LeafnodesReader : private ConfigReader {
     std::vector<LeafUser> single(1);
     LeafUser& one = single[0];
     Table table = table_of(one);
+    ConfigPosition account_at;
+    table["account"] = [&](const ConfigValue& value) {
+      account_at = value.at;
+      text(one.account)(value);
+    };
     table["nkey"] = text(one.nkey);
     table["timeout"] = seconds(o_.login_timeout_ns);
     table["users"] = [this](const ConfigValue& value) {
       if (!expect(value, Type::array)) return;
+      make_room(o_.users, value.items.size());
       o_.users.resize(value.items.size());
       note(&o_.users, value.at);
       for (size_t i = 0; i < value.items.size(); ++i)
@@ -89,7 +95,7 @@ class LeafnodesReader : private ConfigReader {
       if (one.max_msgs_per_second != 0 || one.max_bytes_per_second != 0)
         error(v.at, "max_msgs_per_second and max_bytes_per_second belong to a user of leafnodes");
       if (one.account.empty()) return;
-      set(o_.account, one.account, v.at);
+      set(o_.account, one.account, account_at);
       if (!o_.users.empty())
         faults_.notices.push_back(
             v.at.error("`account` has no effect beside `users`: each user names its own"));
@@ -138,6 +144,7 @@ class LeafnodesReader : private ConfigReader {
   }
   void remotes(const ConfigValue& v) {
     if (!expect(v, Type::array)) return;
+    make_room(o_.remotes, v.items.size());
     o_.remotes.resize(v.items.size());
     note(&o_.remotes, v.at);
     for (size_t i = 0; i < v.items.size(); ++i) remote(v.items[i], o_.remotes[i]);
@@ -269,12 +276,12 @@ void validate_hub(const Options& options, ConfigFaults& faults) {
   if (options.operators.enabled() && !hub.users.empty())
     fault(position_of(options, hub.users),
           "operator mode does not allow specifying users in leafnode config");
-  const auto check_account = [&](const ConfigPosition* at, const std::string& name) {
+  const auto check_account = [&](const std::string& name) {
     if (!options.operators.enabled() && !has_local_account(options, name))
-      fault(at, "cannot find local account " + proto::quoted(name) +
-                    " specified in leafnode authorization");
+      fault(position_of(options, name), "cannot find local account " + proto::quoted(name) +
+                                            " specified in leafnode authorization");
   };
-  check_account(position_of(options, hub.account), hub.account);
+  check_account(hub.account);
   if (options.operators.enabled() && serves(options, ListenerOptions::Protocol::leaf) &&
       !hub.account.empty() && !nkey::is_public(hub.account, nkey::Kind::account))
     fault(position_of(options, hub.account),
@@ -284,10 +291,11 @@ void validate_hub(const Options& options, ConfigFaults& faults) {
     if (user.name.empty() == user.nkey.empty())
       fault(at, "a user of leafnodes needs either a name or an nkey");
     if (!user.nkey.empty() && !nkey::is_public(user.nkey, nkey::Kind::user))
-      fault(at, "Not a valid public nkey for leafnode authorization");
+      fault(position_of(options, user.nkey, hub.users),
+            "Not a valid public nkey for leafnode authorization");
     if (user.max_msgs_per_second < 0 || user.max_bytes_per_second < 0)
       fault(at, "a limit cannot be negative; use 0 for no limit");
-    check_account(at, user.account);
+    check_account(user.account);
   }
 }
 
@@ -307,6 +315,26 @@ std::string fault_of_outbox_subject(const std::string& subject,
   return {};
 }
 
+void validate_remote_tls(const Options& options, const LeafTls& tls, ConfigFaults& faults) {
+  // The files are loaded from a copy of the options, so a field is found by its text.
+  const std::string* blamed = &tls.ca_file;
+  const auto blame = [&](const std::string& file) {
+    const auto compare = [&](const auto& pair) {
+      if (file == pair.key_file) blamed = &pair.key_file;
+      if (file == pair.cert_file) blamed = &pair.cert_file;
+    };
+    for (const TlsCertificate& pair : tls.certificates) compare(pair);
+    compare(tls);
+    return std::string();
+  };
+  LeafTls tried = tls;
+  tried.insecure |= tls.ca_file.empty();  // the system's authorities may still be installed
+  if (const auto loaded = load_hub_tls(tried, blame);
+      !loaded.ok() && loaded.error().code != Errc::not_built)
+    faults.errors.push_back(error_at(position_of(options, *blamed, tls.enabled),
+                                     "tls of a remote of leafnodes: " + loaded.error().text));
+}
+
 }  // namespace
 
 void validate_leafnodes(const Options& options, ConfigFaults& faults) {
@@ -316,69 +344,71 @@ void validate_leafnodes(const Options& options, ConfigFaults& faults) {
   std::set<std::string> seen, outboxes;
   std::map<std::string, std::vector<std::string>> outbox_subjects;  // by account
   for (const LeafRemote& remote : options.leafnodes.remotes) {
-    const auto fault = [&](std::string_view text) {
+    const auto fault = [&](const auto& field, std::string_view text) {
       faults.errors.push_back(error_at(
-          position_of(options, remote.urls, remote.account, options.leafnodes.remotes), text));
+          position_of(options, field, remote.urls, remote.account, options.leafnodes.remotes),
+          text));
     };
     validate_compression(options, remote.compression, faults);
-    if (remote.urls.empty()) fault("a remote of leafnodes needs a url");
-    std::string bad_function;
-    for (const std::vector<std::string>* denied : {&remote.deny_imports, &remote.deny_exports})
+    if (remote.urls.empty()) fault(remote.urls, "a remote of leafnodes needs a url");
+    for (const std::vector<std::string>* denied : {&remote.deny_imports, &remote.deny_exports}) {
+      std::string bad_function;
       for (const std::string& subject : *denied)
         (void)expand_account_hash(subject, remote.account, {}, bad_function, "any");
-    if (!bad_function.empty()) fault("deny_imports or deny_exports: " + bad_function);
+      if (!bad_function.empty()) fault(*denied, "deny_imports or deny_exports: " + bad_function);
+    }
     if (const LeafProxy& proxy = remote.proxy; !proxy.url.empty()) {
       if (!parse_proxy_url(proxy.url))
-        fault(
-            "proxy URL scheme must be http, and a host is needed; credentials belong in username "
-            "and password");
+        fault(proxy.url,
+              "proxy URL scheme must be http, and a host is needed; credentials belong in username "
+              "and password");
       if (proxy.user.empty() != proxy.password.empty())
-        fault("proxy username and password must both be specified or both be empty");
+        fault(proxy.user.empty() ? proxy.password : proxy.user,
+              "proxy username and password must both be specified or both be empty");
     }
     size_t websockets = 0;
     std::string name = remote.account + '\n' + remote.credentials;
     for (const std::string& text : remote.urls) {
       const auto url = parse_leaf_url(text);
-      if (!url) fault(kInvalidUrl);
+      if (!url) fault(remote.urls, kInvalidUrl);
       if (url && url->websocket) ++websockets;
       name += '\n' + text;
     }
     if (websockets != 0 && websockets != remote.urls.size())
-      fault("a remote of leafnodes cannot have a mix of websocket and non-websocket urls");
+      fault(remote.urls,
+            "a remote of leafnodes cannot have a mix of websocket and non-websocket urls");
     if (remote.tls.cert_file.empty() != remote.tls.key_file.empty())
-      fault("tls of a remote of leafnodes needs both cert_file and key_file, or none");
+      fault(remote.tls.cert_file.empty() ? remote.tls.key_file : remote.tls.cert_file,
+            "tls of a remote of leafnodes needs both cert_file and key_file, or none");
     if (!remote.tls.cert_file.empty() && !remote.tls.certificates.empty())
-      fault("'certs' and 'cert_file' with 'key_file' cannot both be used");
-    if (remote.tls.enabled) {
-      LeafTls tls = remote.tls;
-      tls.insecure |= tls.ca_file.empty();  // the system's authorities may still be installed
-      if (const auto loaded = load_hub_tls(tls);
-          !loaded.ok() && loaded.error().code != Errc::not_built)
-        fault("tls of a remote of leafnodes: " + loaded.error().text);
-    }
-    if (!seen.insert(name).second) fault("duplicate remote in leafnodes");
+      fault(remote.tls.cert_file, "'certs' and 'cert_file' with 'key_file' cannot both be used");
+    if (remote.tls.enabled) validate_remote_tls(options, remote.tls, faults);
+    if (!seen.insert(name).second) fault(remote.urls, "duplicate remote in leafnodes");
     if (!remote.credentials.empty() && !remote.nkey.empty())
-      fault("a remote of leafnodes cannot have both credentials and an nkey");
+      fault(remote.nkey, "a remote of leafnodes cannot have both credentials and an nkey");
     if (const LeafOutbox& outbox = remote.outbox; !outbox.subjects.empty()) {
-      if (!options.jetstream.enabled) fault("the outbox of a remote of leafnodes needs jetstream");
+      if (!options.jetstream.enabled)
+        fault(outbox.subjects, "the outbox of a remote of leafnodes needs jetstream");
       if (outbox.stream.empty() || outbox.stream.find_first_of(" .*>/\\\t") != std::string::npos)
-        fault("the stream of an outbox needs a name without spaces, '.', '*', '>' and '/'");
+        fault(outbox.stream,
+              "the stream of an outbox needs a name without spaces, '.', '*', '>' and '/'");
       const std::string account(remote.account.empty() ? Accounts::kGlobal : remote.account);
       if (!outboxes.insert(account + ' ' + outbox.stream).second)
-        fault("two outboxes of an account need different streams: set `stream`");
+        fault(outbox.stream, "two outboxes of an account need different streams: set `stream`");
       std::vector<std::string>& taken = outbox_subjects[account];
       for (const std::string& subject : outbox.subjects) {
         if (const std::string text = fault_of_outbox_subject(subject, taken); !text.empty())
-          fault(text);
+          fault(outbox.subjects, text);
         taken.push_back(subject);
       }
     }
     if (options.operators.enabled()) {
       if (!nkey::is_public(remote.account, nkey::Kind::account))
-        fault("in operator mode each remote of leafnodes needs an account: its public key");
+        fault(remote.account,
+              "in operator mode each remote of leafnodes needs an account: its public key");
     } else if (!has_local_account(options, remote.account)) {
-      fault("cannot find local account " + proto::quoted(remote.account) +
-            " specified in leafnode remote");
+      fault(remote.account, "cannot find local account " + proto::quoted(remote.account) +
+                                " specified in leafnode remote");
     }
   }
 }

@@ -34,14 +34,16 @@ class MqttLoginReader : private ConfigReader {
   void block(const ConfigValue& v) {
     if (!expect(v, Type::map)) return;
     o_ = {};
-    const ConfigValue* users = nullptr;
+    const ConfigValue *users = nullptr, *named = nullptr;
     walk(v,
-         {{"name", [this](const ConfigValue& value) { name(value); }},
+         {{"name", [&named](const ConfigValue& value) { named = &value; }},
           {"account", text(o_.account)},
           {"default_permissions", permissions(o_.default_permissions)},
           {"users", [&users](const ConfigValue& value) { users = &value; }}},
          {}, "mqtt_login");
-    if (o_.name == MqttLogin::Name::off) error(v.at, kNeedsNameSource);
+    if (named != nullptr) name(*named);
+    if (o_.name == MqttLogin::Name::off)
+      error(named != nullptr ? named->at : v.at, kNeedsNameSource);
     if (users == nullptr || !expect(*users, Type::array)) return;
     for (const ConfigValue& item : users->items)
       if (expect(item, Type::map)) user(item);
@@ -90,8 +92,6 @@ std::string fault_of_login(const Options& options, const MqttLogin& login, const
   if (login.name == Name::password && !options.authorization.required() &&
       !options.mqtt.authorization.required())
     return "`name: password` needs users in `authorization`";
-  if (!login.account.empty() && std::ranges::count(options.accounts, login.account) == 0)
-    return "there is no account " + proto::quoted(login.account);
   for (const auto& [name, permissions] : login.users) {
     if (name.empty()) return "a user needs a name; clients without one become the no_auth_user";
     if (std::string fault = fault_of(permissions); !fault.empty()) return fault;
@@ -118,6 +118,9 @@ void validate_mqtt_logins(const Options& options, ConfigFaults& faults) {
                               "be for MQTT, or for WebSockets if the `mqtt` block has a port");
     else if (const std::string fault = fault_of_login(options, login, tls); !fault.empty())
       faults.errors.push_back(place + "mqtt_login: " + fault);
+    else if (!login.account.empty() && std::ranges::count(options.accounts, login.account) == 0)
+      faults.errors.push_back(place_of(options, login.account) +
+                              "mqtt_login: there is no account " + proto::quoted(login.account));
   };
   using Kind = ListenerOptions::Protocol;
   check(options.mqtt.mqtt_login, options.mqtt.tls, options.mqtt.enabled());

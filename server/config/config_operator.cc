@@ -91,7 +91,12 @@ class OperatorReader : private ConfigReader {
     }
     if (!expect(v, Type::map)) return;
     std::string type;
-    const Table table = {{"type", text(type)},
+    ConfigPosition type_at = v.at;
+    const Handler type_key = [&](const ConfigValue& value) {
+      type_at = value.at;
+      text(type)(value);
+    };
+    const Table table = {{"type", type_key},
                          {"dir", text(r.dir)},
                          {"allow_delete", boolean(r.allow_delete)},
                          {"hard_delete", boolean(r.hard_delete)},
@@ -108,7 +113,7 @@ class OperatorReader : private ConfigReader {
     else if (word == "mem" || word == "memory")
       r.type = ResolverOptions::Type::memory;
     else
-      error(v.at, "the type of a resolver is full, cache or memory");
+      error(type_at, "the type of a resolver is full, cache or memory");
   }
 
   void resolver_tls(const ConfigValue& v) {
@@ -141,16 +146,25 @@ void read_operator_key(std::string_view key, const ConfigValue& v, ConfigOrigins
   OperatorReader(origins, faults).key(key, v);
 }
 
-void complete_operators(Options& options) {
+void complete_operators(ConfigOrigins& origins) {
+  Options& options = origins.options;
   OperatorOptions& o = options.operators;
   if (o.jwts.size() != 1) return;
   const Result<jwt::OperatorClaims> decoded = jwt::decode_operator(o.jwts[0]);
   if (!decoded) return;
-  if (options.system_account.empty()) options.system_account = decoded.value().system_account;
+  ConfigPosition at;
+  for (const ConfigOrigins::Noted& each : origins.noted)
+    if (each.field == &o.jwts) at = each.at;
+  if (options.system_account.empty()) {
+    options.system_account = decoded.value().system_account;
+    origins.noted.push_back({&options.system_account, at});
+  }
   const std::string& url = decoded.value().account_server_url;
   if (o.resolver.type != ResolverOptions::Type::none || !url.starts_with("http")) return;
   o.resolver.type = ResolverOptions::Type::url;
   o.resolver.url = url + "/accounts";
+  origins.noted.push_back({&o.resolver.type, at});
+  origins.noted.push_back({&o.resolver.url, at});
 }
 
 }  // namespace pipit

@@ -15,7 +15,7 @@ inline constexpr std::string_view kOperatorKeys[] = {
     "accounts_resolver", "resolver_preload", "trusted_keys", "resolver_pinned_accounts",
     "default_sentinel",  "trusted",          "resolver_tls"};
 // Takes the system account and the resolver from the JWT of a single operator where the file does
-// not.
-void complete_operators(Options& options);
+// not. They get the position of the operator.
+void complete_operators(ConfigOrigins& origins);
 
 }  // namespace pipit

@@ -97,9 +97,12 @@ void name_places(const T& value, uint64_t path, bool in_list, NotedFields& noted
     });
   } else {
     // It has no table, and these are its only fields that errors name.
-    if constexpr (std::is_same_v<T, AccountJetStream>)
+    if constexpr (std::is_same_v<T, AccountJetStream>) {
+      for (const int64_t* const limit : {&value.max_memory, &value.max_store})
+        name_places(*limit, go_down(path, value, *limit), true, noted, places);
       for (const Texts* const list : {&value.streams, &value.buckets})
         name_places(*list, go_down(path, value, *list), true, noted, places);
+    }
     const ConfigPosition* const at = noted.find(&value);
     if (at != nullptr || !in_list)
       places.push_back({path, hash_of(value), at == nullptr ? ConfigPosition() : *at});
@@ -184,7 +187,9 @@ bool find_value(const T& now, uint64_t path, Search& search) {
       return true;
     }
     if constexpr (std::is_same_v<T, AccountJetStream>)
-      return find_value(now.streams, go_down(path, now, now.streams), search) ||
+      return find_value(now.max_memory, go_down(path, now, now.max_memory), search) ||
+             find_value(now.max_store, go_down(path, now, now.max_store), search) ||
+             find_value(now.streams, go_down(path, now, now.streams), search) ||
              find_value(now.buckets, go_down(path, now, now.buckets), search);
     if constexpr (is_list_of_structs<T> || std::is_same_v<T, Texts>)
       return find_element(now, path, search);
@@ -208,6 +213,12 @@ const ConfigOrigins::Place* ConfigOrigins::Places::find(uint64_t path) const {
   std::call_once(sorted_, [this] { std::ranges::sort(all_, {}, &Place::path); });
   const auto found = std::ranges::lower_bound(all_, path, {}, &Place::path);
   return found != all_.end() && found->path == path ? &*found : nullptr;
+}
+
+void ConfigOrigins::move_notes(uintptr_t from, size_t size, const void* to) {
+  for (Noted& each : noted)
+    if (const uintptr_t offset = reinterpret_cast<uintptr_t>(each.field) - from; offset < size)
+      each.field = static_cast<const char*>(to) + offset;
 }
 
 void ConfigOrigins::settle() {

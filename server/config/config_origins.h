@@ -7,6 +7,8 @@
 // named the key. Options and ProcessOptions carry all of it along; immutable from then on. What a flag
 // or a program has changed since is not the file's word any more and has no place.
 //
+// Every error about a value begins with place_of() its field; tests/server/config_positions_test.py checks each key.
+//
 // There may be 100,000 users, so paths and what was read are kept as hashes.
 #pragma once
 #include <cstdint>
@@ -46,7 +48,7 @@ struct ConfigOrigins {
   std::map<std::string, std::string> environment;  // see ConfigParser::environment_texts()
 
   // While a configuration is read: the options so far, and the places of their fields, by address. A
-  // list has its final size before fields of its elements are noted.
+  // list has room for its elements before their fields are noted: see ConfigReader::make_room().
   Options options;
   ProcessOptions process;
   struct Noted {
@@ -54,6 +56,8 @@ struct ConfigOrigins {
     ConfigPosition at;
   };
   std::vector<Noted> noted;
+  // The `size` bytes at the address `from` have moved to `to`.
+  void move_notes(uintptr_t from, size_t size, const void* to);
   // Makes places of what is noted. The options may be moved away behind it.
   void settle();
 };

@@ -1,6 +1,8 @@
 // ConfigReader: the values of a configuration tree -> fields, by type. Every fault is kept with its
 // place, none stops the rest. config.cc and config_tls.cc say which key is which field.
 #pragma once
+#include <cstddef>
+#include <cstdint>
 #include <functional>
 #include <map>
 #include <span>
@@ -39,6 +41,13 @@ class ConfigReader {
   void set(T& field, std::type_identity_t<T> value, const ConfigPosition& at) {
     field = std::move(value);
     note(&field, at);
+  }
+  // Reserves room for `count` more elements. Those that an alias of the key has added keep their positions.
+  template <class T>
+  void make_room(std::vector<T>& list, size_t count) {
+    const auto from = reinterpret_cast<uintptr_t>(list.data());
+    list.reserve(list.size() + count);
+    if (!list.empty()) origins_.move_notes(from, list.size() * sizeof(T), list.data());
   }
   Handler text(std::string& out) {
     return [this, &out](const ConfigValue& v) {

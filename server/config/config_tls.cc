@@ -223,7 +223,8 @@ void validate_block(const Options& all, const TlsOptions& options, const char* n
   }
   const bool judges = options.verify || options.verify_optional;
   const auto verify = [&] {
-    return position_of(all, options.verify_optional ? options.verify_optional : options.verify);
+    if (options.verify_optional) return position_of(all, options.verify_optional);
+    return position_of(all, options.verify_and_map ? options.verify_and_map : options.verify);
   };
   if (options.verify && options.verify_optional)
     fault(verify(), "cannot enable both required and optional client certificate verification");
@@ -245,8 +246,10 @@ void read_hub_tls(const ConfigValue& v, LeafTls& out, ConfigOrigins& origins,
   HubTlsReader(out, origins, faults).block(v);
 }
 
-Result<std::shared_ptr<const net::TlsContext>> load_hub_tls(const LeafTls& tls) {
+Result<std::shared_ptr<const net::TlsContext>> load_hub_tls(
+    const LeafTls& tls, const net::TlsContext::PlaceOf& place_of) {
   net::TlsContext::ClientOptions client;
+  client.place_of = place_of;
   client.insecure = tls.insecure;
   client.policy.certificates = tls.certificates;
   if (!tls.cert_file.empty()) client.policy.certificates = {{tls.cert_file, tls.key_file}};

@@ -15,7 +15,8 @@ void read_tls(const ConfigValue& v, bool client_port, TlsOptions& out, ConfigOri
 // The block `tls` of a remote of `leafnodes`.
 void read_hub_tls(const ConfigValue& v, LeafTls& out, ConfigOrigins& origins, ConfigFaults& faults);
 // What clients need for a connection to this hub. May read files.
-Result<std::shared_ptr<const net::TlsContext>> load_hub_tls(const LeafTls& tls);
+Result<std::shared_ptr<const net::TlsContext>> load_hub_tls(
+    const LeafTls& tls, const net::TlsContext::PlaceOf& place_of = {});
 // What no single field of the TLS options shows.
 void validate_tls(const Options& options, ConfigFaults& faults);
 

@@ -20,8 +20,10 @@ namespace {
 // A field that a running server cannot change.
 struct RefusedField {
   std::string path;  // as in "websocket.port"
-  const void* now;   // null: the field is inside a list
+  const void* was;   // the field, or its spokesman()
+  const void* now;
   const std::type_info* type;
+  bool is_in_list = false;
 };
 
 // The configuration key of a field, which may differ from the field's name.
@@ -41,6 +43,21 @@ std::string key_of(std::string path) {
   return path;
 }
 
+// The field whose position is reported in errors about the whole block.
+template <class T>
+const auto& spokesman(const T& field) {
+  return field;
+}
+const auto& spokesman(const TlsOptions& tls) { return tls.certificates; }
+const auto& spokesman(const WebsocketOptions& websocket) { return websocket.port; }
+const auto& spokesman(const MqttOptions& mqtt) { return mqtt.port; }
+const auto& spokesman(const AuthCalloutOptions& callout) { return callout.issuer; }
+const auto& spokesman(const LeafnodeOptions& leafnodes) { return leafnodes.port; }
+const auto& spokesman(const OperatorOptions& operators) {
+  return operators.trusted_keys.empty() ? operators.jwts : operators.trusted_keys;
+}
+const auto& spokesman(const JetStreamOptions& jetstream) { return jetstream.enabled; }
+
 // Adds the fields that a running server cannot change from `was` to `now`. `as_listed` is their
 // reload policy.
 template <class T>
@@ -50,7 +67,10 @@ void add_refused(std::vector<RefusedField>& all, std::string_view block, std::st
   std::string path(block);
   path.append(block.empty() ? "" : ".").append(name);
   const auto add_if = [&](bool is_refused) {
-    if (is_refused) all.push_back({path, static_cast<const void*>(&now), &typeid(T)});
+    const auto& after = spokesman(now);
+    if (is_refused)
+      all.push_back({path, static_cast<const void*>(&spokesman(was)),
+                     static_cast<const void*>(&after), &typeid(after)});
   };
   if constexpr (std::same_as<T, int64_t>)
     if (as_listed == OnReload::raised) return add_if(was != now && (was < 0 || now < was));
@@ -66,7 +86,7 @@ void add_refused(std::vector<RefusedField>& all, std::string_view block, std::st
     const size_t known = all.size();
     for (size_t i = 0; i < was.size(); ++i)
       add_refused(all, {}, path + '[' + std::to_string(i) + ']', was[i], now[i], as_listed);
-    for (size_t i = known; i < all.size(); ++i) all[i].now = nullptr;
+    for (size_t i = known; i < all.size(); ++i) all[i].is_in_list = true;
   } else if constexpr (std::equality_comparable<T>) {
     add_if(!(was == now));
   }
@@ -74,24 +94,9 @@ void add_refused(std::vector<RefusedField>& all, std::string_view block, std::st
 
 const ConfigPosition* own_position(const Options& options, const void* field,
                                    const std::type_info& type) {
-  const auto* const read = field == nullptr ? nullptr : as_read(options, field, type);
+  const auto* const read = as_read(options, field, type);
   return read != nullptr && read->at.file != nullptr ? &read->at : nullptr;
 }
-
-// The field whose position is reported in errors about the whole block.
-template <class T>
-const auto& spokesman(const T& field) {
-  return field;
-}
-const auto& spokesman(const TlsOptions& tls) { return tls.certificates; }
-const auto& spokesman(const WebsocketOptions& websocket) { return websocket.port; }
-const auto& spokesman(const MqttOptions& mqtt) { return mqtt.port; }
-const auto& spokesman(const AuthCalloutOptions& callout) { return callout.issuer; }
-const auto& spokesman(const LeafnodeOptions& leafnodes) { return leafnodes.port; }
-const auto& spokesman(const OperatorOptions& operators) {
-  return operators.trusted_keys.empty() ? operators.jwts : operators.trusted_keys;
-}
-const auto& spokesman(const JetStreamOptions& jetstream) { return jetstream.enabled; }
 
 template <class T, class... Others>
 constexpr bool kIsAnyOf = (std::same_as<T, Others> || ...);
@@ -119,15 +124,24 @@ std::string unreloadable(const Options& was, const Options& now) {
   std::string names;
   const ConfigPosition *place = nullptr, *former = nullptr;
   std::vector<RefusedField> refused;
-  // The positions are those of the block, for a field that has none of its own.
-  const auto add = [&](const ConfigPosition* before, const ConfigPosition* of_block) {
+  // The positions are those of the block, for a field that has none of its own in either file.
+  const auto add = [&](bool is_block_as_read, const ConfigPosition* block_before,
+                       const ConfigPosition* block_after) {
     std::string last;
     for (const RefusedField& field : std::exchange(refused, {})) {
       const std::string key = key_of(field.path);
       if (std::exchange(last, key) == key) continue;
       names.append(names.empty() ? "" : ", ").append(key);
       const ConfigPosition* after = own_position(now, field.now, *field.type);
-      if (after == nullptr) after = of_block;
+      const ConfigPosition* before = nullptr;
+      // A value that the program changed after parsing comes from neither file.
+      if (field.is_in_list ? is_block_as_read : as_read(now, field.now, *field.type) != nullptr) {
+        before = own_position(was, field.was, *field.type);
+        if (before == nullptr && after == nullptr) {
+          before = block_before;
+          after = block_after;
+        }
+      }
       if (former == nullptr) former = before;
       if (place == nullptr)
         place = after;
@@ -135,16 +149,15 @@ std::string unreloadable(const Options& was, const Options& now) {
         names += " (" + after->text() + ")";
     }
   };
-  // A value that the program changed after parsing comes from neither file.
   const auto compare = [&](const auto& field) {
     add_refused(refused, {}, field.name, was.*field.member, now.*field.member, field.on_reload);
     if (refused.empty()) return;
     const auto& before = spokesman(was.*field.member);
     const auto& after = spokesman(now.*field.member);
     if constexpr (std::equality_comparable<std::remove_cvref_t<decltype(after)>>)
-      add(is_as_read(now, after) ? position_of(was, before) : nullptr, position_of(now, after));
+      add(is_as_read(now, after), position_of(was, before), position_of(now, after));
     else
-      add(nullptr, nullptr);
+      add(false, nullptr, nullptr);
   };
   option_fields::kTableFor<Options>([&](const auto&... field) { (compare(field), ...); });
   // The service that accepts JWTs of accounts would stay in the former system account.

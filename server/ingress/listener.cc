@@ -57,7 +57,10 @@ Result<void> with_place_of_address(Result<void> bound, const Options& options,
   if (bound.ok()) return bound;
   Error error = bound.take_error();
   const bool of_port = error.sys_errno == EADDRINUSE || error.sys_errno == EACCES;
-  error.text = (of_port ? place_of(options, port) : place_of(options, host)) + error.text;
+  const ConfigPosition* at = of_port ? position_of(options, port) : position_of(options, host);
+  // `address_family` needs no host to fail.
+  if (at == nullptr && error.sys_errno == EAFNOSUPPORT) at = position_of(options, port);
+  error.text = error_at(at, error.text);
   if (of_port)
     error.text += error.sys_errno == EADDRINUSE
                       ? "; stop the program that has this port, or choose another port"
@@ -160,9 +163,18 @@ Result<void> Listeners::load_certificates(const Options& options) {
     const bool for_devices = way.protocol == Protocol::mqtt ||
                              (way.transport == Transport::websocket && way != kPageClient &&
                               passes_websockets(options, Protocol::mqtt));
-    auto context = net::TlsContext::load(
-        tls, [&options](const std::string& file) { return place_of(options, file); }, for_devices);
-    if (!context.ok()) return context.take_error();
+    // An error that is not about one file, such as a cipher suite that the library lacks, names the block.
+    const ConfigPosition* at = position_of(options, tls.certificates);
+    const auto blame = [&](const std::string& file) {
+      at = position_of(options, file);
+      return std::string();
+    };
+    auto context = net::TlsContext::load(tls, blame, for_devices);
+    if (!context.ok()) {
+      Error error = context.take_error();
+      error.text = error_at(at, error.text);
+      return error;
+    }
     loaded[i] = std::move(context).value();
     add_expiries(tls, all_[i].name(), expiries);
     // A reload cannot switch TLS on, so this happens before the reactors run.

@@ -30,10 +30,11 @@ TEST_CASE("accounts may not store more together than the server has") {
   CHECK(fault_of(accounts + "jetstream { max_file: 1000, max_mem: 100 }").empty());
   CHECK(fault_of(accounts + "jetstream { }").empty());
   CHECK(fault_of(accounts + "jetstream { max_file: 999 }") ==
-        "config:3:13: the sum of the accounts' storage limits exceeds max_file_store (999 bytes)");
+        "config:2:17: the sum of the accounts' storage limits exceeds max_file_store (999 bytes); "
+        "see config:3:13");
   CHECK(fault_of(accounts + "jetstream { max_mem: 99 }")
-            .ends_with(
-                "the sum of the accounts' storage limits exceeds max_memory_store (99 bytes)"));
+            .ends_with("the sum of the accounts' storage limits exceeds max_memory_store (99 "
+                       "bytes); see config:3:13"));
 }
 
 TEST_CASE("a configuration says what accounts may do and share") {

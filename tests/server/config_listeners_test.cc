@@ -174,15 +174,17 @@ TEST_CASE("listeners: a reload changes only the values of TLS and no_auth_user")
   };
   const std::string tls = "tls { cert_file: d, key_file: l, timeout: 5 }";
   CHECK(after("{ protocol: nats, unix: a, no_auth_user: x, " + tls + " }").empty());
-  const std::pair<std::string, std::string> refused[] = {
-      {"", ""},
-      {"{ protocol: nats, unix: a }", "[0].tls"},
-      {"{ protocol: leaf, unix: a, " + tls + " }", "[0].protocol"},
-      {"{ protocol: nats, unix: b, " + tls + " }", "[0].unix"},
-      {"{ protocol: nats, unix: a, mode: \"0600\", " + tls + " }", "[0].mode"},
-      {"{ protocol: nats, unix: a, " + tls + " }, { protocol: nats, unix: b }", ""}};
-  for (const auto& [entries, key] : refused)
-    CHECK(after(entries) == "f:1:1: a running server cannot change listeners" + key);
+  const auto refusal = [](int column, const std::string& key) {
+    return "f:1:" + std::to_string(column) + ": a running server cannot change listeners" + key;
+  };
+  CHECK(after("") == refusal(1, ""));
+  CHECK(after("{ protocol: nats, unix: a }") == refusal(41, "[0].tls"));
+  CHECK(after("{ protocol: leaf, unix: a, " + tls + " }") == refusal(16, "[0].protocol"));
+  CHECK(after("{ protocol: nats, unix: b, " + tls + " }") == refusal(32, "[0].unix"));
+  CHECK(after("{ protocol: nats, unix: a, mode: \"0600\", " + tls + " }") ==
+        refusal(41, "[0].mode"));
+  CHECK(after("{ protocol: nats, unix: a, " + tls + " }, { protocol: nats, unix: b }") ==
+        refusal(1, ""));
 }
 
 }  // namespace config_listeners_test

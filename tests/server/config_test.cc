@@ -662,7 +662,7 @@ TEST_CASE("the authorization of leafnodes has an account without a user, and rat
   const std::string start = "accounts { A {} }, leafnodes { authorization {\n";
   CHECK(good(start + "account: A } }").options.leafnodes.account == "A");
   CHECK(error_of(start + "account: B } }") ==
-        "f:1:32: cannot find local account \"B\" specified in leafnode authorization");
+        "f:2:1: cannot find local account \"B\" specified in leafnode authorization");
   const std::string user = "user: u, account: A, max_msgs_per_second: 5, max_bytes_per_second: 1kb";
   for (const std::string& block : {user, "users: [ { " + user + " } ]"}) {
     const LeafnodeOptions hub = good(start + block + " } }").options.leafnodes;

@@ -141,6 +141,11 @@ foreach name, kind : {
       protocol: 'tap', timeout: 120)
   endif
 endforeach
+# It starts the broker some thousand times, which is too slow with a sanitizer.
+if tls_found and sodium.found() and not sanitized
+  test('config positions', python, args: [files('config_positions_test.py'), pipit], env: python_env, suite: 'process',
+    protocol: 'tap', timeout: 240)
+endif
 if pipit_by_mbedtls != pipit
   test('https by mbedtls', python, args: [files('openid_test.py'), pipit_by_mbedtls, 'fetched'],
     env: python_env, suite: 'process', protocol: 'tap', timeout: 120)

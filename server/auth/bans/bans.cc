@@ -64,9 +64,10 @@ Result<void> Bans::open() {
   path_ = bans_file_of(options);
   if (path_.empty()) return {};
   const auto failed = [&](const std::string& why, int sys_errno = 0) {
-    return Error{
-        Errc::io, sys_errno, "Bans::open",
-        place_of(options, options.bans_file) + "cannot use the bans in " + path_ + ": " + why};
+    const std::string& key =
+        options.bans_file.empty() ? options.jetstream.store_dir : options.bans_file;
+    return Error{Errc::io, sys_errno, "Bans::open",
+                 place_of(options, key) + "cannot use the bans in " + path_ + ": " + why};
   };
   const std::string folder = system_path(path_).parent_path().string();
   if (const auto usable = net::check_folder_access(folder.empty() ? "." : folder);

@@ -29,9 +29,11 @@ Error broken(const SecureSocket& channel, const WebAddress& address, std::string
 
 }  // namespace
 
-Result<std::shared_ptr<const net::TlsContext>> load_client_tls(const std::string& ca_file,
-                                                               const TlsCertificate& own) {
+Result<std::shared_ptr<const net::TlsContext>> load_client_tls(
+    const std::string& ca_file, const TlsCertificate& own,
+    const net::TlsContext::PlaceOf& place_of) {
   net::TlsContext::ClientOptions client;
+  client.place_of = place_of;
   if (!own.cert_file.empty()) client.policy.certificates = {own};
   return net::TlsContext::load_client(ca_file, client);
 }

@@ -22,8 +22,9 @@
 namespace pipit::web {
 
 // Reads the files of a client. An empty `ca_file`: the system's authorities. `own` may be empty.
-Result<std::shared_ptr<const net::TlsContext>> load_client_tls(const std::string& ca_file,
-                                                               const TlsCertificate& own);
+Result<std::shared_ptr<const net::TlsContext>> load_client_tls(
+    const std::string& ca_file, const TlsCertificate& own,
+    const net::TlsContext::PlaceOf& place_of = {});
 
 class WebClient {
  public:

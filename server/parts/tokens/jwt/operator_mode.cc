@@ -15,6 +15,7 @@
 #include "server/broker/broker.h"
 #include "server/broker/domain_prefix.h"
 #include "server/broker/reactor.h"
+#include "server/config/config_origins.h"
 #include "server/parts/tokens/jwt/claim_accounts.h"
 #include "server/parts/tokens/jwt/resolver.h"
 #include "transport/platform/clock.h"
@@ -36,7 +37,11 @@ void add_system_exports(AccountOptions& system) {
 
 Result<std::unique_ptr<OperatorMode>> OperatorMode::open(Broker& broker) {
   auto resolver = jwt::make_resolver(broker.options.operators.resolver);
-  if (!resolver) return resolver.take_error();
+  if (!resolver) {
+    Error error = resolver.take_error();
+    error.text = place_of(broker.options, broker.options.operators.resolver.dir) + error.text;
+    return error;
+  }
   auto mode = std::make_unique<OperatorMode>(broker, std::move(resolver).value());
   mode->await_accounts_of_outboxes();
   return mode;

@@ -38,6 +38,19 @@ std::optional<bool> is_new_enough(std::string_view wanted) {
   return *version <= *parts(PIPIT_NATS_VERSION);
 }
 
+void validate_resolver_tls(const Options& options, ConfigFaults& faults) {
+  const ResolverOptions& r = options.operators.resolver;
+  const std::string* blamed = &r.ca_file;
+  const auto blame = [&](const std::string& file) {
+    blamed = file == r.cert_file ? &r.cert_file : &r.key_file;
+    return std::string();
+  };
+  if (const auto trust = web::load_client_tls(r.ca_file, {r.cert_file, r.key_file}, blame);
+      !trust.ok())
+    faults.errors.push_back(
+        error_at(position_of(options, *blamed, r.url), "resolver: " + trust.error().text));
+}
+
 }  // namespace
 
 void validate_operators(const Options& options, ConfigFaults& faults) {
@@ -93,12 +106,14 @@ void validate_operators(const Options& options, ConfigFaults& faults) {
                  "trusted_keys without a resolver: no account is known, so nobody "
                  "can log in"));
   if ((r.type == Kind::full || r.type == Kind::cache)) {
-    if (r.dir.empty()) fault(at(r.type), "the resolver needs a directory: `dir`");
+    if (r.dir.empty()) fault(at(r.dir, r.type), "the resolver needs a directory: `dir`");
     if (options.system_account.empty())
       fault(at(r.type), "a resolver with a directory needs a system_account");
   }
   if (r.type == Kind::cache && (r.allow_delete || r.hard_delete || r.interval_ns != 0))
-    fault(at(r.type), "a resolver of type cache takes no allow_delete, hard_delete or interval");
+    fault(r.interval_ns != 0 ? at(r.interval_ns)
+                             : at(r.allow_delete ? r.allow_delete : r.hard_delete),
+          "a resolver of type cache takes no allow_delete, hard_delete or interval");
   if (r.type == Kind::full && r.ttl_ns != 0)
     fault(at(r.ttl_ns), "a resolver of type full takes no ttl");
   if (r.hard_delete && !r.allow_delete)
@@ -113,9 +128,7 @@ void validate_operators(const Options& options, ConfigFaults& faults) {
       fault(at(r.ca_file, r.cert_file),
             "resolver_tls needs a resolver whose address begins with https://");
     else if (address.value().secure)
-      if (const auto trust = web::load_client_tls(r.ca_file, {r.cert_file, r.key_file});
-          !trust.ok())
-        fault(at(r.ca_file, r.cert_file, r.url), "resolver: " + trust.error().text);
+      validate_resolver_tls(options, faults);
   }
   if (r.type == Kind::url && !o.preload.empty())
     fault(at(o.preload), "accounts are preloaded with the resolvers memory, full and cache only");
