@@ -18,15 +18,20 @@ namespace {
 // that stripes nobody bumps cost no memory: there are tries by the thousand, one for each account. calloc()
 // would often take memory that was in use before, and fill it with zeros.
 constexpr uint32_t kLiteralStripes = 16384, kFirstTwoStripes = 4096, kFirstStripes = 1024;
+// Few enough for the page of kGlobal, which is in use anyway.
+constexpr uint32_t kCoarseStripes = 256;
 constexpr uint32_t kGlobal = 0;
-constexpr uint32_t kFirst = 1;
+constexpr uint32_t kCoarse = 1;
+constexpr uint32_t kFirst = kCoarse + kCoarseStripes;
 constexpr uint32_t kFirstTwo = kFirst + kFirstStripes;
 constexpr uint32_t kLiteral = kFirstTwo + kFirstTwoStripes;
 constexpr uint32_t kCounters = kLiteral + kLiteralStripes;
 constexpr size_t kBytes = kCounters * sizeof(uint64_t);
+static_assert(kCounters <= UINT16_MAX, "a StampKey has 16 bits for each counter");
+static_assert(kFirstStripes % kCoarseStripes == 0, "coarse_counter() derives one from the other");
 
-uint32_t stripe(uint64_t hash, uint32_t stripes) {
-  return static_cast<uint32_t>(hash) & (stripes - 1);
+uint16_t counter_at(uint32_t begin, uint32_t stripes, uint64_t hash) {
+  return static_cast<uint16_t>(begin + (hash & (stripes - 1)));
 }
 uint64_t hash_text(std::string_view text) { return XXH3_64bits(text.data(), text.size()); }
 
@@ -48,12 +53,38 @@ struct Beginning {
   std::string_view first, second, first_two;
 };
 
-uint32_t counter_of(std::string_view pattern) {
-  if (!proto::has_wildcard(pattern)) return kLiteral + stripe(hash_text(pattern), kLiteralStripes);
+uint16_t literal_counter(uint64_t hash) { return counter_at(kLiteral, kLiteralStripes, hash); }
+uint16_t first_two_counter(const Beginning& begin) {
+  return counter_at(kFirstTwo, kFirstTwoStripes, hash_text(begin.first_two));
+}
+uint16_t first_counter(const Beginning& begin) {
+  return counter_at(kFirst, kFirstStripes, hash_text(begin.first));
+}
+// `first`: the first_counter() of the same token.
+uint16_t coarse_counter(uint16_t first) {
+  return counter_at(kCoarse, kCoarseStripes, first - kFirst);
+}
+
+// Not std::atomic_ref, which libc++ has only from 19 on.
+uint64_t load_counter(const uint64_t* counters, uint32_t i) {
+  return __atomic_load_n(counters + i, __ATOMIC_ACQUIRE);
+}
+
+// One writer at a time: a load and a store are enough, and cheaper than an atomic addition.
+void bump_counter(uint64_t* counters, uint32_t i) {
+  __atomic_store_n(counters + i, __atomic_load_n(counters + i, __ATOMIC_RELAXED) + 1,
+                   __ATOMIC_RELEASE);
+}
+
+void bump_counters(uint64_t* counters, std::string_view pattern) {
   const Beginning begin(pattern);
-  if (is_wildcard(begin.first)) return kGlobal;
-  if (is_wildcard(begin.second)) return kFirst + stripe(hash_text(begin.first), kFirstStripes);
-  return kFirstTwo + stripe(hash_text(begin.first_two), kFirstTwoStripes);
+  if (is_wildcard(begin.first)) return bump_counter(counters, kGlobal);
+  const uint16_t first = first_counter(begin);
+  if (!proto::has_wildcard(pattern))
+    bump_counter(counters, literal_counter(hash_text(pattern)));
+  else
+    bump_counter(counters, is_wildcard(begin.second) ? first : first_two_counter(begin));
+  bump_counter(counters, coarse_counter(first));
 }
 
 }  // namespace
@@ -76,21 +107,25 @@ uint64_t* ChangeStamps::restart() {
 
 StampKey ChangeStamps::key(std::string_view subject, uint64_t hash) {
   const Beginning begin(subject);
-  return {kLiteral + stripe(hash, kLiteralStripes),
-          kFirstTwo + stripe(hash_text(begin.first_two), kFirstTwoStripes),
-          kFirst + stripe(hash_text(begin.first), kFirstStripes)};
+  return {literal_counter(hash), first_two_counter(begin), first_counter(begin)};
+}
+
+// More changes may have come since the counters were seen to be null: those are not in here.
+Stamp ChangeStamps::stamp_without_counters() const {
+  return {std::min(version(), first_until_.load(std::memory_order_acquire))};
 }
 
 Stamp ChangeStamps::stamp(const StampKey& key) const {
-  uint64_t* const counters = counters_.load(std::memory_order_acquire);
-  // More of them may have come since the pointer was read: those are not in here.
-  if (counters == nullptr)
-    return {std::min(version(), first_until_.load(std::memory_order_acquire))};
-  // Not std::atomic_ref, which libc++ has only from 19 on.
-  const auto load = [counters](uint32_t i) {
-    return __atomic_load_n(counters + i, __ATOMIC_ACQUIRE);
-  };
-  return {load(kGlobal) + load(key.first) + load(key.first_two) + load(key.literal)};
+  const uint64_t* const counters = counters_.load(std::memory_order_acquire);
+  if (counters == nullptr) return stamp_without_counters();
+  return {load_counter(counters, kGlobal) + load_counter(counters, key.first) +
+          load_counter(counters, key.first_two) + load_counter(counters, key.literal)};
+}
+
+Stamp ChangeStamps::coarse_stamp(const StampKey& key) const {
+  const uint64_t* const counters = counters_.load(std::memory_order_acquire);
+  if (counters == nullptr) return stamp_without_counters();
+  return {load_counter(counters, kGlobal) + load_counter(counters, coarse_counter(key.first))};
 }
 
 void ChangeStamps::bump(std::string_view pattern) {
@@ -104,9 +139,7 @@ void ChangeStamps::bump(std::string_view pattern) {
       counters[kGlobal] = first_until;
       counters_.store(counters, std::memory_order_release);
     }
-    // One writer at a time: a load and a store are enough, and cheaper than an atomic addition.
-    uint64_t* const counter = counters + counter_of(pattern);
-    __atomic_store_n(counter, __atomic_load_n(counter, __ATOMIC_RELAXED) + 1, __ATOMIC_RELEASE);
+    bump_counters(counters, pattern);
   }
   version_.store(version + 1, std::memory_order_release);
 }

@@ -12,10 +12,12 @@
 //     it is a single bucket.
 #pragma once
 #include <atomic>
+#include <bit>
 #include <cstddef>
 #include <cstdint>
 #include <string_view>
 
+#include "server/router/same_text.h"
 #include "server/router/trie_memory.h"
 #include "server/router/trie_node.h"
 
@@ -48,11 +50,9 @@ struct ChildTable {
 enum class ChildName { kFirstToken, kWholeText };
 
 template <ChildName kName>
-inline bool has_name(Link child, std::string_view name) {
-  if (child.is_node()) return child.node()->token() == name;
-  const std::string_view text = child.leaf()->text();
-  if constexpr (kName == ChildName::kWholeText) return text == name;
-  return text.starts_with(name) && (text.size() == name.size() || text[name.size()] == '.');
+[[gnu::always_inline]] inline bool has_name(Link child, std::string_view name) {
+  if constexpr (kName == ChildName::kWholeText) return child.leaf()->text() == name;
+  return has_first_token(child.is_node() ? child.node()->token() : child.leaf()->text(), name);
 }
 
 // A reader takes the child and never looks at the slot again: it may belong to another child by
@@ -62,19 +62,24 @@ struct FoundChild {
   const LinkSlot* slot = nullptr;
 };
 
-// [reader or writer]
-template <ChildName kName>
-inline FoundChild find_child(const LinkSlot& children, std::string_view name, uint32_t hash) {
+// [reader or writer] Calls hash_of_name() only if there is a table.
+template <ChildName kName, typename Hash>
+inline FoundChild find_child(const LinkSlot& children, std::string_view name, Hash hash_of_name) {
   const Link link = children.load(std::memory_order_acquire);  // C1
   if (link.empty()) return {};
   if (!link.is_table())
     return has_name<kName>(link, name) ? FoundChild{link, &children} : FoundChild{};
   const ChildTable* table = link.table();
+  const uint32_t hash = hash_of_name();
   uint32_t at = table->home(hash);
   for (uint32_t visited = 0; visited < table->bucket_count; ++visited) {
     const ChildBucket& bucket = table->buckets()[at];
-    for (uint32_t i = 0; i < ChildBucket::kSlots; ++i) {
-      if (bucket.hashes[i].load(std::memory_order_relaxed) != hash) continue;
+    // The processor cannot predict the slot, so the hashes are compared without a branch.
+    uint32_t marks = 0;
+    for (uint32_t i = 0; i < ChildBucket::kSlots; ++i)
+      marks |= uint32_t{bucket.hashes[i].load(std::memory_order_relaxed) == hash} << i;
+    for (; marks != 0; marks &= marks - 1) {
+      const int i = std::countr_zero(marks);
       const Link child = bucket.links[i].load(std::memory_order_acquire);  // C1
       if (!child.empty() && has_name<kName>(child, name)) return {child, &bucket.links[i]};
     }
@@ -87,7 +92,7 @@ inline FoundChild find_child(const LinkSlot& children, std::string_view name, ui
 // [writer] The slot itself, to store through; null if there is no child of that name.
 template <ChildName kName>
 inline LinkSlot* find_slot(LinkSlot& children, std::string_view name, uint32_t hash) {
-  return const_cast<LinkSlot*>(find_child<kName>(children, name, hash).slot);
+  return const_cast<LinkSlot*>(find_child<kName>(children, name, [hash] { return hash; }).slot);
 }
 
 // Calls visit(Link) for every child.

@@ -101,6 +101,14 @@ void merge(std::vector<NamedGroup>& named, std::vector<QueueGroup>& groups) {
 void MatchBuilder::fill(MatchResult& result, GroupLists* shared) const {
   PIPIT_ASSERT(result.plain.empty() && result.groups.empty());
   result.has_literal = has_literal;
+  // One plain subscription is the most common result, and needs no sorting or merging.
+  if (size_ == 1 && !first_[0]->is_crowd) {
+    const SubRef& ref = first_[0]->solo()->ref;
+    result.plain.push_back(ref);
+    result.slices.push_back({ref.reactor, 0, 1});
+    result.group_list = nullptr;
+    return;
+  }
   MatchBuilder with_groups;
   for_each_leaf([&](const Leaf& leaf) {
     append(result.plain, leaf);

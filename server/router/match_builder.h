@@ -19,7 +19,7 @@ class MatchBuilder {
     if (size_ < first_.size())
       first_[size_++] = leaf;
     else
-      more_.push_back(leaf);
+      add_more(leaf);
   }
   bool empty() const { return size_ == 0; }
   // Requires: `result` is empty; what its vectors can hold is used again.
@@ -28,6 +28,7 @@ class MatchBuilder {
   bool has_literal = false;  // as in MatchResult
 
  private:
+  [[gnu::noinline]] void add_more(const Leaf* leaf) { more_.push_back(leaf); }
   std::shared_ptr<const GroupList> find_groups(GroupLists* shared) const;
   std::shared_ptr<const GroupList> merge_groups() const;
 

@@ -7,13 +7,17 @@
 #include <new>
 #include <optional>
 #include <string>
+#include <type_traits>
 #include <utility>
 #include <vector>
 
 #include <xxhash.h>
 
+#include "pipit/result.h"
 #include "server/router/group_lists.h"
 #include "server/router/prefetch.h"
+#include "server/router/result_pool.h"
+#include "server/router/same_text.h"
 
 namespace pipit::router {
 namespace {
@@ -30,8 +34,10 @@ constexpr uint32_t kFreePart = 256;
 constexpr uint32_t kBusyRepeats = 16;
 // A full cache admits one of this many candidates. Frequent subjects still get in soon.
 constexpr uint32_t kCandidatesWhenFull = 24;
-// A result larger than this is not worth holding on to only to use its memory again.
-constexpr size_t kSpareMembers = 4096;
+// A larger result is not reused: its allocations cost little beside its deliveries.
+constexpr size_t kSpareMembers = 64;
+// The ResultPool of a cache takes at most this part of the MatchMemory.
+constexpr uint64_t kPoolPart = 16;
 // A set has a protected and a probation half. New entries come into the second and get into the
 // first by being found again, so subjects used once (inboxes) pass through without evicting busy
 // ones.
@@ -49,26 +55,12 @@ uint64_t mark_bytes(uint64_t word, uint8_t tag) {
   return (differing - kEachByte) & ~differing & (kEachByte << 7);
 }
 
-// As ==, but without the call of memcmp(), which would cost more than comparing a subject does.
-[[gnu::always_inline]] inline bool is_same_subject(std::string_view a, std::string_view b) {
-  if (a.size() != b.size()) return false;
-  const auto is_same = [&](size_t at, size_t bytes) {
-    return std::memcmp(&a[at], &b[at], bytes) == 0;
-  };
-  size_t left = a.size();
-  if (left < 4) return left == 0 || (is_same(0, 1) && is_same(left / 2, 1) && is_same(left - 1, 1));
-  if (left < 8) return is_same(left - 4, 4) && is_same(0, 4);
-  for (; left > 8; left -= 8)
-    if (!is_same(left - 8, 8)) return false;
-  return is_same(0, 8);
-}
-
 struct Entry {
   uint64_t hash;
-  uint64_t version;  // of the trie when the stamp was last seen to hold
-  Stamp stamp;
+  uint64_t version;  // of the trie when a stamp was last seen to hold
+  Stamp stamp, coarse_stamp;
   StampKey key;
-  uint32_t subject_size;
+  uint16_t subject_size;
   bool asked_for;  // since MatchMemory has last looked at it
   uint64_t bytes;
   MatchRef result;
@@ -132,14 +124,13 @@ std::optional<size_t> count_dots(std::string_view tokens) {
   return dots;
 }
 
-// A result that is not kept with its subject, as that comes by once: a reply to an inbox, an
-// acknowledgement. Where nobody has asked for single ones of them, it is the result of all.
+// The result of many subjects that each come by once: replies to an inbox, or acknowledgements,
+// where nobody has asked for single ones of them.
 struct Walked {
-  std::string begins;  // whose subjects begin so, with a dot at the end; empty: of one subject only
+  std::string begins;  // whose subjects begin so, with a dot at the end; empty: not in use
   size_t dots = 0;     // and have so many behind it
   uint64_t version = 0;
-  MatchResult* result = nullptr;
-  MatchRef owner;
+  MatchRef result;
 
   bool holds_for(std::string_view subject, uint64_t now) const {
     return version == now && !begins.empty() && subject.starts_with(begins) &&
@@ -147,16 +138,23 @@ struct Walked {
   }
 };
 
-// Counts shared queue groups in full, because any one entry can keep them alive.
-uint64_t result_bytes(const MatchResult& result) {
-  uint64_t bytes = sizeof(MatchResult) + result.plain.capacity() * sizeof(SubRef) +
-                   result.slices.capacity() * sizeof(ReactorSlice) +
-                   result.groups.size() * sizeof(QueueGroup);
-  if (result.group_list) bytes += GroupLists::kBytesPerList;
-  for (const QueueGroup& group : result.groups)
-    bytes +=
-        group.name.capacity() + group.share.capacity() + group.members.capacity() * sizeof(SubRef);
-  return bytes;
+// The slices follow from the members, and unchanged queue groups share their list.
+bool is_same_result(const MatchResult& a, const MatchResult& b) {
+  static_assert(std::has_unique_object_representations_v<SubRef>);
+  const size_t size = a.plain.size();
+  return size == b.plain.size() && a.group_list == b.group_list && a.has_literal == b.has_literal &&
+         (size == 0 || std::memcmp(a.plain.data(), b.plain.data(), size * sizeof(SubRef)) == 0);
+}
+
+bool is_large(const MatchResult& result) { return result.plain.capacity() > kSpareMembers; }
+
+// The copy has no spare capacity.
+MatchRef copy_result(const MatchResult& result) {
+  return MatchRef(new MatchResult{.plain = result.plain,
+                                  .slices = result.slices,
+                                  .groups = result.groups,
+                                  .has_literal = result.has_literal,
+                                  .group_list = result.group_list});
 }
 
 }  // namespace
@@ -179,6 +177,7 @@ struct MatchCache::Impl {
       for (Entry*& entry : set.entries)
         if (entry != nullptr) evict(entry);
     drop_tables();
+    drop_pool();
     std::erase(memory.caches_, this);
     memory.cache_ = memory.set_ = 0;
   }
@@ -190,8 +189,11 @@ struct MatchCache::Impl {
 
   Set& set_of(uint64_t hash) { return sets[hash & (sets.size() - 1)]; }
   bool admits(uint64_t hash);
-  MatchRef walk(std::string_view subject);
+  void walk(Entry& entry);
   const MatchResult* walk_only(std::string_view subject, uint64_t version);
+  MatchResult& scratch_result();
+  void renew_scratch();
+  void drop_pool();
   void keep(Entry* entry);
   void grow();
   void evict(Entry*& entry);
@@ -216,9 +218,12 @@ struct MatchCache::Impl {
   GroupLists group_lists;
   Entry* last = nullptr;  // the entry found last, if it is still kept
   MatchRef nobody{new MatchResult};
-  std::array<MatchRef, 8> singles;  // recent results that have one subscriber
-  Walked passing;                   // the last one for a single subject
-  std::array<Walked, 4> of_many;    // the latest others
+  std::array<MatchRef, 8> singles;    // recent results that have one subscriber
+  MatchRef passing;                   // the last result without an entry for a single subject
+  std::array<Walked, 4> of_many;      // the latest others
+  MatchRef scratch{new MatchResult};  // each walk fills it; unshared between lookups
+  ResultPool pool;
+  bool pool_was_used = false;  // since MatchMemory has last looked at it
   uint32_t of_many_turn = 0;
   uint32_t repeats = 0;      // how often in a row the same subject had no entry
   uint64_t missed_hash = 0;  // of that subject
@@ -236,7 +241,7 @@ const MatchResult* MatchCache::find(std::string_view subject) {
   const uint64_t version = cache.stamps.version();
   // A publisher repeats its subject as a rule: then comparing is cheaper than hashing (2 of 9 ns).
   const Entry* const last = cache.last;
-  if (last == nullptr || last->version != version || !is_same_subject(last->subject(), subject))
+  if (last == nullptr || last->version != version || !is_same_text(last->subject(), subject))
     return cache.search(subject, version);
   ++cache.stats.hits;
   return &*last->result;
@@ -262,7 +267,7 @@ CacheStats MatchCache::stats() const { return impl_->stats; }
          marks &= marks - 1) {
       const uint32_t way = word * 8 + static_cast<uint32_t>(std::countr_zero(marks)) / 8;
       const Entry* const entry = set.entries[way];
-      if (entry != nullptr && is_same_subject(entry->subject(), subject))
+      if (entry != nullptr && is_same_text(entry->subject(), subject))
         return found(set, way, version);
     }
   }
@@ -286,12 +291,12 @@ const MatchResult* MatchCache::Impl::found(Set& set, uint32_t way, uint64_t vers
     ++stats.hits;
     return remember(entry);
   }
-  const Stamp stamp = stamps.stamp(entry->key);
-  if (stamp == entry->stamp) {
+  const auto holds = [](Stamp& seen, Stamp now) { return std::exchange(seen, now) == now; };
+  if (holds(entry->coarse_stamp, stamps.coarse_stamp(entry->key)) ||
+      holds(entry->stamp, stamps.stamp(entry->key))) {
     ++stats.hits;
   } else {
-    set_result(*entry, walk(entry->subject()));
-    entry->stamp = stamp;
+    walk(*entry);
     memory.make_room(entry);
   }
   entry->version = version;
@@ -305,7 +310,7 @@ const MatchResult* MatchCache::Impl::missed(std::string_view subject, uint64_t h
   for (const Walked& walked : of_many) {
     if (is_busy || !walked.holds_for(subject, version)) continue;
     ++stats.hits;
-    return walked.result;
+    return &*walked.result;
   }
   if (subject.size() > kLongestSubject || hash == seldom_hash || (!is_busy && !admits(hash)))
     return walk_only(subject, version);
@@ -314,11 +319,12 @@ const MatchResult* MatchCache::Impl::missed(std::string_view subject, uint64_t h
   entry->hash = hash;
   entry->version = version;
   entry->key = ChangeStamps::key(subject, hash);
+  entry->coarse_stamp = stamps.coarse_stamp(entry->key);
   entry->stamp = stamps.stamp(entry->key);
-  entry->subject_size = static_cast<uint32_t>(subject.size());
+  entry->subject_size = static_cast<uint16_t>(subject.size());
   entry->asked_for = true;
   if (!subject.empty()) std::memcpy(static_cast<void*>(entry + 1), subject.data(), subject.size());
-  set_result(*entry, walk(subject));
+  walk(*entry);
   keep(entry);
   memory.make_room(entry);
   return remember(entry);
@@ -332,34 +338,68 @@ bool MatchCache::Impl::admits(uint64_t hash) {
   return !is_full || ++candidates % kCandidatesWhenFull == 0;
 }
 
-MatchRef MatchCache::Impl::walk(std::string_view subject) {
-  MatchRef result = trie.match(subject, &group_lists);
-  if (!result) return MatchRef::share(&*nobody);
-  if (result->plain.size() != 1 || !result->groups.empty()) return result;
-  // One subscription with a wildcard may get very many subjects. Their entries share its result.
-  const SubRef& ref = result->plain.front();
-  MatchRef& single = singles[(ref.connection + ref.sub) % singles.size()];
-  if (!single || single->plain.front() != ref || single->has_literal != result->has_literal)
-    single = std::move(result);
-  return MatchRef::share(&*single);
+// Most changes of a stamp concern another subject of its stripe. Then the entry keeps its result.
+void MatchCache::Impl::walk(Entry& entry) {
+  MatchResult& now = scratch_result();
+  trie.match_into(entry.subject(), now, &group_lists);
+  if (now.empty()) {
+    set_result(entry, MatchRef::share(&*nobody));
+  } else if (!entry.result || !is_same_result(*entry.result, now)) {
+    MatchRef own;
+    // One subscription with a wildcard may get very many subjects. Their entries share its result.
+    MatchRef& result = now.plain.size() == 1 && now.groups.empty()
+                           ? singles[(now.plain[0].connection + now.plain[0].sub) % singles.size()]
+                           : own;
+    if (!result || !is_same_result(*result, now))
+      result = is_large(now) ? MatchRef::share(&now) : copy_result(now);
+    set_result(entry, MatchRef::share(&*result));
+  }
+  renew_scratch();
 }
 
 const MatchResult* MatchCache::Impl::walk_only(std::string_view subject, uint64_t version) {
-  // Alone with it again? acquire: then others' last reads are over (partner: MatchRef::reset).
-  MatchResult*& result = passing.result;
-  if (result == nullptr || result->refs.load(std::memory_order_acquire) != 1 ||
-      result->plain.capacity() > kSpareMembers) {
-    passing.owner = MatchRef(result = new MatchResult);
+  const size_t begins = trie.match_into(subject, scratch_result(), &group_lists);
+  MatchRef* result = &passing;
+  if (begins != 0) {
+    Walked& kept = of_many[of_many_turn++ % of_many.size()];
+    kept.begins = subject.substr(0, begins);
+    kept.dots = static_cast<size_t>(std::ranges::count(subject.substr(begins), '.'));
+    kept.version = version;
+    result = &kept.result;
   }
-  const size_t begins = trie.match_into(subject, *result, &group_lists);
-  if (begins == 0) return result;
-  Walked& kept = of_many[of_many_turn++ % of_many.size()];
-  kept.begins = subject.substr(0, begins);
-  kept.dots = static_cast<size_t>(std::ranges::count(subject.substr(begins), '.'));
-  kept.version = version;
-  std::swap(passing.result, kept.result);
-  std::swap(passing.owner, kept.owner);
-  return kept.result;
+  // The subjects of one wildcard keep one result, so their mail shares one reference to it.
+  if (!*result || !is_same_result(**result, *scratch)) std::swap(*result, scratch);
+  if (scratch && !is_large(*scratch) && !is_unshared(scratch)) {
+    const uint64_t bytes = pool.bytes(), size = pool.size();
+    scratch = pool.exchange(std::move(scratch), memory.max_ / kPoolPart);
+    pool_was_used = true;
+    memory.bytes_ += pool.bytes() - bytes;
+    memory.entries_ += pool.size() - size;
+    if (pool.bytes() > bytes) memory.make_room(nullptr);
+  }
+  renew_scratch();
+  return &**result;
+}
+
+// No result was created const, and nobody else can read this one.
+MatchResult& MatchCache::Impl::scratch_result() {
+  PIPIT_ASSERT(is_unshared(scratch));
+  return const_cast<MatchResult&>(*scratch);
+}
+
+// Between lookups the scratch result is small, and keeps no queue groups alive.
+void MatchCache::Impl::renew_scratch() {
+  if (!scratch || is_large(*scratch))
+    scratch = MatchRef(new MatchResult);
+  else if (scratch->group_list)
+    scratch_result().group_list = nullptr;
+}
+
+// Results that mail still refers to are freed by their last receiver.
+void MatchCache::Impl::drop_pool() {
+  memory.bytes_ -= pool.bytes();
+  memory.entries_ -= pool.size();
+  pool = {};
 }
 
 // Puts a new entry where it belongs; what stood there goes.
@@ -453,6 +493,7 @@ void MatchMemory::make_room(const void* spared) {
       cache.evict_unused(cache.sets[set_++], spared);
       if (cache.stats.entries == 0) cache.drop_tables();
     } else {
+      if (!std::exchange(cache.pool_was_used, false)) cache.drop_pool();
       cache_ = (cache_ + 1) % caches_.size();
       set_ = 0;
     }

@@ -5,6 +5,8 @@
 // again; a subject without subscribers is remembered, too (the empty result). A full cache admits
 // only a sample of new subjects, because replacing an entry costs several walks.
 //
+// A miss allocates nothing as a rule, even if other reactors keep its result: see result_pool.h.
+//
 // Inboxes and acknowledgements have a new subject each time. If no client has subscribed to single ones of them, one
 // search answers for all subjects that begin with the same tokens and have as many.
 #pragma once
@@ -58,10 +60,11 @@ class MatchMemory {
  public:
   explicit MatchMemory(uint64_t max_bytes) : max_(max_bytes) {}
   MatchMemory(const MatchMemory&) = delete;
-  // The memory of all entries and of the tables that index them. A single entry may exceed the
-  // limit.
+  // The memory of all entries, of the tables that index them, and of the results that wait for
+  // reuse. A single entry may exceed the limit.
   uint64_t bytes() const { return bytes_; }
-  // Removes entries until about so many bytes are left. Like MatchCache::find(), it ends the life of earlier results.
+  // Removes entries and waiting results until about so many bytes are left. Like MatchCache::find(), it ends the life of
+  // earlier results.
   void shrink_to(uint64_t bytes);
 
  private:
@@ -71,7 +74,8 @@ class MatchMemory {
   void make_room(const void* spared);
 
   uint64_t max_;
-  uint64_t bytes_ = 0, entries_ = 0;
+  uint64_t bytes_ = 0;
+  uint64_t entries_ = 0;  // including the results that wait for reuse
   std::vector<MatchCache::Impl*> caches_;
   size_t cache_ = 0, set_ = 0;  // where make_room() looks next
 };

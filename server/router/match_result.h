@@ -92,7 +92,7 @@ class MatchRef {
   void reset() {
     // acq_rel: the last release must see every other holder's reads finished before it frees.
     if (result_ != nullptr && result_->refs.fetch_sub(1, std::memory_order_acq_rel) == 1)
-      delete result_;
+      destroy(result_);
     result_ = nullptr;
   }
   // Gives the reference to the caller.
@@ -102,6 +102,9 @@ class MatchRef {
   explicit operator bool() const { return result_ != nullptr; }
 
  private:
+  // Not inline, so that moving a reference, or releasing one of several, does not pay for its registers.
+  [[gnu::noinline]] static void destroy(const MatchResult* result) { delete result; }
+
   const MatchResult* result_ = nullptr;
 };
 

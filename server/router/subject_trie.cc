@@ -8,6 +8,7 @@
 
 #include "server/router/child_table.h"
 #include "server/router/match_builder.h"
+#include "server/router/same_text.h"
 #include "server/router/token_path.h"
 #include "server/router/trie_writer.h"
 #include "transport/platform/random.h"
@@ -21,23 +22,32 @@ uint64_t random_seed() {
   return seed;
 }
 
-// Does `text`, what is left of a pattern, match the tokens from `i` on? A text that equals them
-// does, whatever tokens it has. `deciding` becomes at least the number of tokens that were compared.
+// What follows the first token of `text`, which has `size` bytes.
+std::string_view skip_token(std::string_view text, size_t size) {
+  text.remove_prefix(std::min(size + 1, text.size()));
+  return text;
+}
+
+// Does `text`, what is left of a pattern, match the tokens from `i` on? `deciding` becomes at least
+// the number of tokens that were compared.
 bool text_matches(std::string_view text, const TokenPath& subject, size_t i, size_t& deciding) {
-  if (!text.empty() && text == subject.tail(i)) {
-    deciding = subject.size();
-    return true;
-  }
   for (; !text.empty() && i < subject.size(); ++i) {
-    const std::string_view token = first_token(text);
-    if (token == ">") return true;
-    if (token != "*") {
-      deciding = std::max(deciding, i + 1);
-      if (token != subject.token(i)) return false;
+    if (text == ">") return true;
+    if (has_first_token(text, "*")) {
+      text = skip_token(text, 1);
+      continue;
     }
-    text = after_first_token(text);
+    deciding = std::max(deciding, i + 1);
+    if (!has_first_token(text, subject.token(i))) return false;
+    text = skip_token(text, subject.token(i).size());
   }
   return text.empty() && i == subject.size();
+}
+
+// The child of `node` for token `i`; empty if there is none.
+Link literal_child(const Node& node, const TokenPath& subject, size_t i) {
+  const auto hash = [&] { return subject.hash(i); };
+  return find_child<ChildName::kFirstToken>(node.literals, subject.token(i), hash).child;
 }
 
 // Where the walk still has to go: a node, and the first token that it has not used.
@@ -53,7 +63,7 @@ class Branches {
     if (size_ < inline_.size())
       inline_[size_++] = branch;
     else
-      more_.push_back(branch);
+      push_more(branch);
   }
   bool pop(Branch& branch) {
     if (!more_.empty()) {
@@ -67,6 +77,8 @@ class Branches {
   }
 
  private:
+  [[gnu::noinline]] void push_more(Branch branch) { more_.push_back(branch); }
+
   std::array<Branch, 16> inline_;
   size_t size_ = 0;
   std::vector<Branch> more_;
@@ -123,17 +135,17 @@ size_t walk(const Node* root, const TokenPath& subject, MatchBuilder& found) {
     }
     if (node.literals.load(std::memory_order_acquire).empty()) continue;
     deciding = std::max(deciding, i + 1);
-    const Link child =
-        find_child<ChildName::kFirstToken>(node.literals, subject.token(i), subject.hash(i)).child;
+    const Link child = literal_child(node, subject, i);
     if (child.empty()) continue;
     if (child.is_node()) {
       if (&node == exact) exact = child.node();
       branches.push({child.node(), i + 1});
-    } else if (&node == exact && child.leaf()->text() == subject.tail(i)) {
+    } else if (&node == exact && is_same_text(child.leaf()->text(), subject.tail(i))) {
       found.add(child.leaf());
       found.has_literal = true;
       deciding = subject.size();
-    } else if (text_matches(after_first_token(child.leaf()->text()), subject, i + 1, deciding)) {
+    } else if (text_matches(skip_token(child.leaf()->text(), subject.token(i).size()), subject,
+                            i + 1, deciding)) {
       found.add(child.leaf());
     }
   } while (branches.pop(at));
@@ -143,8 +155,7 @@ size_t walk(const Node* root, const TokenPath& subject, MatchBuilder& found) {
 // The leaf whose pattern is the subject itself; null: there is none.
 const Leaf* find_literal(const Node* node, const TokenPath& subject) {
   for (size_t i = 0; i < subject.size(); ++i) {
-    const Link child =
-        find_child<ChildName::kFirstToken>(node->literals, subject.token(i), subject.hash(i)).child;
+    const Link child = literal_child(*node, subject, i);
     if (child.empty()) return nullptr;
     if (child.is_leaf()) return child.leaf()->text() == subject.tail(i) ? child.leaf() : nullptr;
     node = child.node();
@@ -159,10 +170,13 @@ bool has_plain_members(const Leaf& leaf) {
 }  // namespace
 
 struct SubjectTrie::Impl {
-  explicit Impl(Epoch& shared) : epoch(shared), seed(random_seed()), writer(shared, seed) {}
+  explicit Impl(Epoch& shared) : epoch(shared), seed(random_seed()), writer(shared, seed) {
+    root = writer.root();
+  }
 
   Epoch& epoch;
   const uint64_t seed;
+  const Node* root;  // the writer's, copied to a cache line that changes do not touch
   ChangeStamps stamps;
   TrieWriter writer;
   std::mutex mutex;  // one writer at a time
@@ -199,7 +213,7 @@ bool SubjectTrie::remove(std::string_view subject, std::string_view queue, SubRe
 MatchRef SubjectTrie::match(std::string_view subject, GroupLists* shared) const {
   TokenPath path;
   MatchBuilder found;
-  if (path.split(subject, impl_->seed)) walk(impl_->writer.root(), path, found);
+  if (path.split(subject, impl_->seed)) walk(impl_->root, path, found);
   if (found.empty()) return {};
   auto* result = new MatchResult;
   MatchRef owner(result);
@@ -216,7 +230,7 @@ size_t SubjectTrie::match_into(std::string_view subject, MatchResult& result,
   TokenPath path;
   MatchBuilder found;
   size_t deciding = SIZE_MAX;  // it may be the last one that makes it invalid
-  if (path.split(subject, impl_->seed)) deciding = walk(impl_->writer.root(), path, found);
+  if (path.split(subject, impl_->seed)) deciding = walk(impl_->root, path, found);
   found.fill(result, shared);
   return deciding < path.size() ? subject.size() - path.tail(deciding).size() : 0;
 }
@@ -224,7 +238,7 @@ size_t SubjectTrie::match_into(std::string_view subject, MatchResult& result,
 bool SubjectTrie::has_literal(std::string_view subject, std::string_view queue) const {
   TokenPath path;
   const Leaf* const leaf =
-      path.split(subject, impl_->seed) ? find_literal(impl_->writer.root(), path) : nullptr;
+      path.split(subject, impl_->seed) ? find_literal(impl_->root, path) : nullptr;
   if (leaf == nullptr) return false;
   if (queue.empty()) return has_plain_members(*leaf);
   bool found = false;

@@ -1,4 +1,4 @@
-// TokenPath: a subject cut into tokens with the hash of each, as the trie descends by them.
+// TokenPath: a subject cut into tokens, as the trie descends by them.
 //
 // On the stack up to kInline tokens. The views it hands out are into the subject.
 #pragma once
@@ -26,7 +26,8 @@ class TokenPath {
 
   size_t size() const { return size_; }
   std::string_view token(size_t i) const { return {text_ + at(i).begin, at(i).size}; }
-  uint32_t hash(size_t i) const { return at(i).hash; }
+  // Computed at each call, because most steps of a walk need no hash.
+  uint32_t hash(size_t i) const { return hash_token(token(i), seed_); }
   bool is_pwc(size_t i) const { return at(i).size == 1 && text_[at(i).begin] == '*'; }
   bool is_fwc(size_t i) const { return at(i).size == 1 && text_[at(i).begin] == '>'; }
   // Tokens i and following with their dots; empty past the last.
@@ -37,16 +38,19 @@ class TokenPath {
 
  private:
   struct Token {
-    uint32_t begin, size, hash;
+    uint32_t begin, size;
   };
-  const Token& at(size_t i) const { return heap_.empty() ? inline_[i] : heap_[i]; }
-  void push(Token token);
+  const Token& at(size_t i) const { return tokens_[i]; }
+  // Makes room for all tokens when inline_ is full. Returns the place of the next one.
+  [[gnu::cold]] Token* move_to_heap();
 
   const char* text_ = nullptr;
   size_t text_size_ = 0;
   size_t size_ = 0;
+  uint64_t seed_ = 0;
+  Token* tokens_ = nullptr;  // inline_ or heap_
   Token inline_[kInline];
-  std::vector<Token> heap_;  // all tokens, once there are more than kInline
+  std::vector<Token> heap_;  // all tokens, if there are more than kInline
 };
 
 }  // namespace pipit::router

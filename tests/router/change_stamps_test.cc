@@ -17,6 +17,10 @@ Stamp stamp_of(const ChangeStamps& stamps, std::string_view subject) {
   return stamps.stamp(ChangeStamps::key(subject, XXH3_64bits(subject.data(), subject.size())));
 }
 
+Stamp coarse_stamp_of(const ChangeStamps& stamps, std::string_view subject) {
+  return stamps.coarse_stamp(ChangeStamps::key(subject, 0));
+}
+
 TEST_CASE("a pattern moves the stamps of all subjects it matches") {
   ChangeStamps stamps;
   for (const char* pattern : {"a", "a.b", "a.b.c", "*", ">", "a.*", "a.>", "*.b", "a.b.*", "a.b.>",
@@ -24,22 +28,25 @@ TEST_CASE("a pattern moves the stamps of all subjects it matches") {
     for (const char* subject : {"a", "b", "a.b", "a.c", "a.b.c", "a.x.c", "x.b.c", "a.b.c.d", "*",
                                 ">", "a.*", "a.>", "a*", "a.>b", "*.b", "a.b.*"}) {
       const Stamp before = stamp_of(stamps, subject);
+      const Stamp coarse = coarse_stamp_of(stamps, subject);
       const uint64_t version = stamps.version();
       stamps.bump(pattern);
       CHECK(stamps.version() > version);
-      if (InterestList::matches(pattern, subject))
-        CHECK_MESSAGE(stamp_of(stamps, subject) != before, pattern << " " << subject);
+      if (!InterestList::matches(pattern, subject)) continue;
+      CHECK_MESSAGE(stamp_of(stamps, subject) != before, pattern << " " << subject);
+      CHECK_MESSAGE(coarse_stamp_of(stamps, subject) != coarse, pattern << " " << subject);
     }
   }
 }
 
 TEST_CASE("a restart frees the counters, and no stamp comes back that meant something else") {
   ChangeStamps stamps;
-  std::set<uint64_t> seen;
+  std::set<uint64_t> seen, seen_coarse;
   for (int round = 0; round < 5; ++round) {
     for (uint64_t i = 0; i < 3 * ChangeStamps::kFirstChanges; ++i) {
       stamps.bump(i % 3 == 0 ? "a" : "b.c");
       if (i % 3 == 0) CHECK(seen.insert(stamp_of(stamps, "a").changes).second);
+      if (i % 3 == 0) CHECK(seen_coarse.insert(coarse_stamp_of(stamps, "a").changes).second);
     }
     const uint64_t before = stamp_of(stamps, "a").changes;
     uint64_t* const counters = stamps.restart();

@@ -3,9 +3,11 @@
 // bounded.
 #include "server/router/match_cache.h"
 
+#include <deque>
 #include <memory>
 #include <random>
 #include <string>
+#include <utility>
 #include <vector>
 
 #include <doctest/doctest.h>
@@ -84,6 +86,34 @@ TEST_CASE_FIXTURE(Fixture, "inboxes that come and go leave other subjects in the
   // Stripes are shared by chance, so a few may miss.
   CHECK(orders >= 45);
   CHECK(replies >= 45);
+}
+
+TEST_CASE_FIXTURE(Fixture, "any number of changes under another first token keeps every entry") {
+  constexpr uint32_t kSubjects = 100;
+  const auto order = [](uint32_t i) { return "orders." + std::to_string(i); };
+  for (uint32_t i = 0; i < kSubjects; ++i) REQUIRE(trie.insert(order(i), "", ref(i)));
+  for (uint32_t i = 0; i < kSubjects; ++i) cache.find(order(i));
+  for (uint32_t i = 0; i < 10'000; ++i) {
+    const std::string inbox = "_INBOX." + std::to_string(i) + (i % 2 == 0 ? "" : ".*");
+    trie.insert(inbox, "", ref(i));
+    trie.remove(inbox, "", ref(i));
+  }
+  for (uint32_t i = 0; i < kSubjects; ++i) CHECK(hits(order(i)));
+  REQUIRE(trie.insert(order(0), "", ref(kSubjects)));
+  CHECK(cache.find(order(0))->plain.size() == 2);
+}
+
+TEST_CASE_FIXTURE(Fixture,
+                  "an entry keeps its result if a change leaves the subscribers the same") {
+  REQUIRE(trie.insert("a.b", "", ref(1)));
+  REQUIRE(trie.insert("a.*", "q", ref(2)));
+  const MatchRef first = MatchRef::share(cache.find("a.b"));
+  REQUIRE(trie.insert("*.c", "", ref(3)));
+  CHECK(cache.find("a.b") == &*first);
+  // The same subscriber, but no longer by a literal.
+  REQUIRE(trie.remove("a.b", "", ref(1)));
+  REQUIRE(trie.insert("*.b", "", ref(1)));
+  CHECK(!cache.find("a.b")->has_literal);
 }
 
 TEST_CASE_FIXTURE(Fixture, "a result that is shared survives the change of its subject") {
@@ -332,6 +362,154 @@ TEST_CASE_FIXTURE(Fixture, "a result that was not kept stays with whoever shared
   CHECK(a->groups.size() == 1);
   CHECK(b->plain.size() == 1);
   CHECK(b->groups.empty());
+}
+
+// Subjects with a subscriber each and no entry, whose results go to another reactor.
+struct MailFixture {
+  static constexpr uint32_t kSubjects = 500;
+  static constexpr uint64_t kMax = 1024 * 1024;
+
+  MailFixture() {
+    for (uint32_t i = 0; i < kSubjects; ++i) trie.insert("s." + std::to_string(i), "", ref(i));
+  }
+  // The receiver is at most `backlog` messages behind.
+  void send(MatchCache& cache, uint32_t messages, size_t backlog) {
+    for (uint32_t i = 0; i < messages; ++i) {
+      const std::string subject = "s." + std::to_string(i % kSubjects);
+      cache.expect_seldom(subject);
+      mail.emplace_back(MatchRef::share(cache.find(subject)), ref(i % kSubjects));
+      deliver(backlog);
+    }
+  }
+  void deliver(size_t backlog) {
+    for (; mail.size() > backlog; mail.pop_front())
+      REQUIRE(mail.front().first->plain == std::vector{mail.front().second});
+  }
+
+  Epoch epoch;
+  SubjectTrie trie{epoch};
+  MatchMemory memory{kMax};
+  std::deque<std::pair<MatchRef, SubRef>> mail;
+};
+
+TEST_CASE_FIXTURE(MailFixture, "results are reused after their delivery, and count as memory") {
+  constexpr size_t kBacklog = 100;
+  MatchCache cache(trie, kMatchCacheEntries, &memory);
+  send(cache, 1000, 0);
+  CHECK(memory.bytes() == 0);
+  send(cache, 1000, kBacklog);
+  const uint64_t bytes = memory.bytes();
+  CHECK(bytes >= (kBacklog - 1) * (sizeof(MatchResult) + sizeof(SubRef)));
+  CHECK(bytes <= 4 * kBacklog * sizeof(MatchResult));
+  // A new result has no record yet, so the mark tells a reused one.
+  for (int round = 0; round < 4; ++round) {
+    send(cache, kBacklog, kBacklog);
+    for (const auto& each : mail) each.first->first_record = this;
+  }
+  send(cache, 1000, kBacklog);
+  for (const auto& each : mail) CHECK(each.first->first_record == this);
+  CHECK(memory.bytes() == bytes);
+  CHECK(cache.stats().entries == 0);
+}
+
+TEST_CASE_FIXTURE(MailFixture,
+                  "results that wait for reuse are freed, even before their delivery") {
+  auto cache = std::make_unique<MatchCache>(trie, kMatchCacheEntries, &memory);
+  send(*cache, 1000, 100);
+  REQUIRE(memory.bytes() > 0);
+  SUBCASE("when memory is short") { memory.shrink_to(0); }
+  SUBCASE("with their cache") { cache.reset(); }
+  CHECK(memory.bytes() == 0);
+  mail.pop_back();  // the cache may still have its last result
+  for (const auto& each : mail) CHECK(each.first->refs == 1);
+  deliver(0);
+}
+
+TEST_CASE_FIXTURE(MailFixture, "a receiver that stalls does not fill the memory with results") {
+  std::vector<std::unique_ptr<MatchCache>> caches;
+  for (int i = 0; i < 30; ++i) {
+    caches.push_back(std::make_unique<MatchCache>(trie, kMatchCacheEntries, &memory));
+    send(*caches.back(), 1000, SIZE_MAX);
+    CHECK(memory.bytes() <= (i == 0 ? kMax / 16 : kMax));
+  }
+  CHECK(memory.bytes() > kMax / 2);
+  deliver(0);
+  caches.clear();
+  CHECK(memory.bytes() == 0);
+}
+
+// Patterns and subjects from so few tokens that they often meet. A wildcard as the first token is
+// rare, because its change makes all entries walk again, which would hide a stale one.
+std::string random_subject(std::mt19937& random, bool with_wildcards) {
+  std::string subject;
+  for (size_t left = 1 + random() % 3; left > 0; --left) {
+    if (with_wildcards && random() % (subject.empty() ? 30 : 4) == 0)
+      subject += left == 1 && random() % 2 == 0 ? '>' : '*';
+    else
+      subject += static_cast<char>('a' + random() % 5);
+    if (left > 1) subject += '.';
+  }
+  return subject;
+}
+
+// Everything that delivery reads from a result.
+std::vector<uint32_t> content_of(const MatchResult& result) {
+  std::vector<uint32_t> content{result.has_literal};
+  for (const SubRef& member : result.plain) content.push_back(member.sub);
+  for (const ReactorSlice& slice : result.slices)
+    content.insert(content.end(), {slice.reactor, slice.begin, slice.end});
+  for (const QueueGroup& group : result.groups) {
+    content.insert(content.end(), group.name.begin(), group.name.end());
+    for (const SubRef& member : group.members) content.push_back(member.sub);
+  }
+  return content;
+}
+
+TEST_CASE("found results equal a new match, and stay so while they are kept, whatever changes") {
+  for (uint32_t seed = 1; seed <= 6; ++seed) {
+    CAPTURE(seed);
+    std::mt19937 random(seed);
+    Epoch epoch;
+    SubjectTrie trie(epoch);
+    MatchMemory memory(seed % 2 == 0 ? 48 * 1024 : 1024 * 1024);
+    std::deque<std::pair<MatchRef, std::vector<uint32_t>>> mail;
+    std::vector<InterestList::Subscription> subscriptions;
+    // With the most, some results are too large to be reused.
+    const size_t most = seed <= 2 ? 10 : seed <= 4 ? 100 : 1500;
+    const auto subscribe = [&](uint32_t id) {
+      const char* const queue = random() % 8 != 0 ? "" : random() % 2 == 0 ? "q" : "r";
+      const SubRef added{id, id, id, static_cast<uint16_t>(random() % 3), 0};
+      subscriptions.push_back({random_subject(random, true), queue, added});
+      REQUIRE(trie.insert(subscriptions.back().pattern, queue, added));
+    };
+    uint32_t id = 0;
+    while (id < most) subscribe(++id);
+    {
+      MatchCache roomy(trie, 1024, &memory), tiny(trie, 2, &memory);
+      for (uint32_t step = 0; step < 4000; ++step) {
+        if (random() % 12 == 0) subscribe(++id);
+        if (random() % 12 == 0 && subscriptions.size() > most) {
+          std::swap(subscriptions[random() % subscriptions.size()], subscriptions.back());
+          const InterestList::Subscription& last = subscriptions.back();
+          REQUIRE(trie.remove(last.pattern, last.queue, last.ref));
+          subscriptions.pop_back();
+        }
+        if (random() % 1000 == 0) trie.forget_changes();
+        if (random() % 1000 == 0) memory.shrink_to(0);
+        const std::string subject = random_subject(random, false);
+        const MatchResult* const found = (random() % 2 == 0 ? roomy : tiny).find(subject);
+        const MatchRef expected = trie.match(subject);
+        mail.emplace_back(MatchRef::share(found),
+                          expected ? content_of(*expected) : content_of(MatchResult()));
+        REQUIRE_MESSAGE(content_of(*found) == mail.back().second, subject << " at step " << step);
+        for (size_t backlog = random() % 64; mail.size() > backlog; mail.pop_front())
+          REQUIRE(content_of(*mail.front().first) == mail.front().second);
+        REQUIRE(memory.bytes() >= roomy.stats().bytes + tiny.stats().bytes);
+      }
+      CHECK(roomy.stats().hits > 0);
+    }
+    CHECK(memory.bytes() == 0);
+  }
 }
 
 TEST_CASE("random changes and finds agree with a list") {

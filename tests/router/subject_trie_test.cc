@@ -272,6 +272,34 @@ std::string random_subject(std::mt19937& random, uint32_t width, bool wildcards)
   return subject;
 }
 
+TEST_CASE_FIXTURE(Fixture, "tokens are told apart at every offset and in every number") {
+  // Bytes that differ from a dot in one bit, or by one.
+  constexpr std::string_view kLetters = "\xae/-,n";
+  std::mt19937 random(3);
+  for (size_t tokens = 1; tokens <= 50; ++tokens) {
+    for (int round = 0; round < 4; ++round) {
+      std::string subject, any;
+      for (size_t i = 0; i < tokens; ++i) {
+        subject += i == 0 ? "" : ".";
+        any += i == 0 ? "*" : ".*";
+        for (size_t left = 1 + random() % (1 + 3 * round); left > 0; --left)
+          subject += kLetters[random() % kLetters.size()];
+      }
+      CAPTURE(subject);
+      REQUIRE(trie.insert(subject, "", ref(1)));
+      REQUIRE(trie.insert(any, "", ref(2)));
+      const MatchRef match = trie.match(subject);
+      REQUIRE((match && match->plain.size() == 2));
+      for (size_t dot = 0; (dot = subject.find('.', dot + 1)) != subject.npos;)
+        CHECK(!trie.insert(std::string(subject).insert(dot, "."), "", ref(3)));
+      CHECK(!trie.match(subject + '.'));
+      CHECK(!trie.match(subject + ".x"));
+      REQUIRE(trie.remove(subject, "", ref(1)));
+      REQUIRE(trie.remove(any, "", ref(2)));
+    }
+  }
+}
+
 TEST_CASE("random inserts and removes agree with a list at every step") {
   for (const uint32_t seed : {1u, 2u, 4u}) {
     CAPTURE(seed);

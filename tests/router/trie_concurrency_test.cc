@@ -6,6 +6,7 @@
 #include <atomic>
 #include <string>
 #include <thread>
+#include <utility>
 #include <vector>
 
 #include <doctest/doctest.h>
@@ -187,6 +188,43 @@ TEST_CASE("a shared queue group has every member that a writer has announced") {
   }
   reader.join();
   CHECK(outdated == 0);
+}
+
+TEST_CASE("a cache reuses a result only after another thread has released it") {
+  constexpr uint32_t kSubjects = 300, kBatches = 100, kBatchSize = 50;
+  Epoch epoch;
+  SubjectTrie trie(epoch);
+  for (uint32_t i = 0; i < kSubjects; ++i)
+    trie.insert("s." + std::to_string(i), i % 7 == 0 ? "q" : "", ref(kStable + i));
+  // Nothing but the results' own counts orders the receiver's reads before their reuse.
+  std::vector<std::vector<std::pair<MatchRef, uint32_t>>> batches(kBatches);
+  std::vector<test::Latch> sent(kBatches);
+  std::atomic<uint32_t> delivered{0};
+  int wrong = 0;
+  std::thread receiver([&] {
+    for (uint32_t batch = 0; batch < kBatches; ++batch) {
+      sent[batch].wait();
+      for (auto& [match, id] : batches[batch]) {
+        wrong += !is_sound(*match, id, 0);
+        match.reset();
+      }
+      delivered.store(batch + 1, std::memory_order_relaxed);
+    }
+  });
+  MatchMemory memory(1024 * 1024);
+  MatchCache cache(trie, 1, &memory);
+  for (uint32_t batch = 0; batch < kBatches; ++batch) {
+    while (delivered.load(std::memory_order_relaxed) + 2 < batch) std::this_thread::yield();
+    for (uint32_t i = 0; i < kBatchSize; ++i) {
+      const uint32_t number = (batch * kBatchSize + i) % kSubjects;
+      batches[batch].emplace_back(MatchRef::share(cache.find("s." + std::to_string(number))),
+                                  kStable + number);
+    }
+    sent[batch].count_down();
+    if (batch % 25 == 0) memory.shrink_to(0);
+  }
+  receiver.join();
+  CHECK(wrong == 0);
 }
 
 TEST_CASE("results are shared between threads and freed by whoever lets go last") {
