@@ -108,7 +108,7 @@ void MemoryGuard::on_timer() {
   reactor_.mailbox().free_spares();
   // Keep the match caches only while they are in frequent use.
   const router::CacheStats stats = reactor_.delivery().cache_stats();
-  if (stats.lookups - std::exchange(lookups_, stats.lookups) < stats.entries / 16)
+  if (stats.lookups - std::exchange(lookups_, stats.lookups) <= stats.entries / 16)
     reactor_.delivery().match_memory().shrink_to(kKeptWhenIdle / reactors_);
 }
 
