@@ -17,14 +17,17 @@ namespace pipit::routing {
 namespace {
 
 constexpr uint32_t kMaxCount = router::Epoch::kMaxSlots;
+constexpr uint32_t kMaxMatchesPerChange = 1'000'000;
 constexpr int kExitUsage = 64;
 
 constexpr const char* kUsage = R"(usage: ./dev bench routing [OPTION...] [SUBJECTS SUBSCRIPTIONS]
 Both are text files with one entry per line. A subscription may have wildcards, and a queue
 group after a space. Without files, the benchmark runs its built-in lists.
 
-  --reactors N  give each reader the cache of one of N reactors (default: the number of CPUs)
+  --reactors N  give each reader the cache of one of N reactors (default: the number of CPUs);
+                with more than one, each result is kept as if it went to another reactor
   --readers N   match on N threads (default: 1)
+  --inboxes N   subscribe to or unsubscribe from a request inbox after every N matches
   --writer      subscribe and unsubscribe on another thread meanwhile
   --runs N      report the median of N runs (default: 5)
   --only TEXT   run only the built-in lists whose names contain TEXT
@@ -33,7 +36,7 @@ group after a space. Without files, the benchmark runs its built-in lists.
 
 constexpr const char* kLegend = R"(subjects     distinct subjects that are published to
 receivers    of a message, on average; a queue group counts as one
-match        ns to find them as the server does, with its cache
+match        ns to find them as the server does, with its cache; includes the changes of inboxes
 spread       between the slowest and the fastest run
 matches/s    of all readers together
 hits         matches that the cache answers
@@ -46,14 +49,14 @@ bytes        memory of a subscription in the trie
 struct CommandLine {
   Settings settings{.reactors = std::clamp(std::thread::hardware_concurrency(), 1U, kMaxCount)};
   bool with_sublist = false, wants_help = false;
+  uint32_t matches_per_inbox_change = 0;  // 0: as each list says
   std::string only;
   std::vector<std::string> files;
 };
 
-bool parse_count(std::string_view text, uint32_t& count) {
+bool parse_count(std::string_view text, uint32_t max, uint32_t& count) {
   const auto [end, error] = std::from_chars(text.data(), text.data() + text.size(), count);
-  return error == std::errc() && end == text.data() + text.size() && count >= 1 &&
-         count <= kMaxCount;
+  return error == std::errc() && end == text.data() + text.size() && count >= 1 && count <= max;
 }
 
 // Returns the error, or an empty string.
@@ -63,10 +66,12 @@ std::string parse_command_line(const std::vector<std::string>& words, CommandLin
     uint32_t* const count = word == "--reactors"  ? &given.settings.reactors
                             : word == "--readers" ? &given.settings.readers
                             : word == "--runs"    ? &given.settings.runs
+                            : word == "--inboxes" ? &given.matches_per_inbox_change
                                                   : nullptr;
     if (count != nullptr) {
-      if (++i == words.size() || !parse_count(words[i], *count))
-        return word + " needs a number from 1 to " + std::to_string(kMaxCount);
+      const uint32_t max = word == "--inboxes" ? kMaxMatchesPerChange : kMaxCount;
+      if (++i == words.size() || !parse_count(words[i], max, *count))
+        return word + " needs a number from 1 to " + std::to_string(max);
     } else if (word == "--only") {
       if (++i == words.size()) return "--only needs a text";
       given.only = words[i];
@@ -108,7 +113,9 @@ bool print_sublist(const Workload& workload, const Settings& settings, const Mea
   return false;
 }
 
-bool print_row(const std::string& name, const Workload& workload, const CommandLine& given) {
+bool print_row(const std::string& name, Workload workload, const CommandLine& given) {
+  if (given.matches_per_inbox_change != 0)
+    workload.matches_per_inbox_change = given.matches_per_inbox_change;
   const Measurement row = measure(workload, given.settings);
   std::printf("%-14s %13zu %9zu %9.2f %6.0f %5.0f%% %10.0f %4.0f%% %8.0f %6.0f %6.0f %6.0f %6.0f",
               name.c_str(), workload.subscriptions.size(), row.distinct_subjects,

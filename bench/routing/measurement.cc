@@ -1,11 +1,15 @@
 #include "bench/routing/measurement.h"
 
 #include <algorithm>
+#include <array>
 #include <atomic>
 #include <barrier>
+#include <charconv>
 #include <chrono>
+#include <string>
 #include <string_view>
 #include <thread>
+#include <type_traits>
 #include <unordered_set>
 #include <vector>
 
@@ -30,14 +34,72 @@ double ns_each(Clock::time_point start, size_t operations) {
 
 router::SubRef ref_of(uint32_t i) { return {i / 4096, i % 4096, i, 0, 0}; }
 
+// Keeps results as a reactor's mailbox does: with one reference for a run of messages that share a
+// result, until the receiver has delivered them. Here the reader's own thread releases them.
+class KeptResults {
+ public:
+  void keep(const router::MatchResult* result) {
+    if (result == last_) return;
+    last_ = result;
+    kept_[next_++ % kept_.size()] = router::MatchRef::share(result);
+  }
+
+ private:
+  std::array<router::MatchRef, kLookupsPerTurn> kept_;
+  const router::MatchResult* last_ = nullptr;
+  size_t next_ = 0;
+};
+
+// The inboxes of one reader's requests. Each has a new subject, and a subscription of its own.
+class Inboxes {
+ public:
+  Inboxes(router::SubjectTrie& trie, uint32_t reader)
+      : trie_(trie), subject_("_INBOX." + std::to_string(reader) + "pH2dK0Zq0T8a0000000000") {}
+  Inboxes(const Inboxes&) = delete;
+  ~Inboxes() {
+    while (oldest_ != next_) close_oldest();
+  }
+
+  void change() {
+    if (next_ - oldest_ == kOpenInboxes) return close_oldest();
+    trie_.insert(subject_of(next_), "", ref_of(next_));
+    ++next_;
+  }
+
+ private:
+  static constexpr int kDigits = 10;
+
+  void close_oldest() {
+    trie_.remove(subject_of(oldest_), "", ref_of(oldest_));
+    ++oldest_;
+  }
+  std::string_view subject_of(uint32_t number) {
+    char* const end = subject_.data() + subject_.size();
+    std::to_chars(end - kDigits, end, uint64_t{1'000'000'000} + number);
+    return subject_;
+  }
+
+  router::SubjectTrie& trie_;
+  std::string subject_;
+  uint32_t oldest_ = 0, next_ = 0;
+};
+
 // Each reader thread has its own instance of one of these three lookups.
 struct CachedLookup {
   CachedLookup(const router::SubjectTrie& trie, uint32_t reactors)
       : memory(router::kMatchMemoryBytes / reactors),
-        cache(trie, router::kMatchCacheEntries, &memory) {}
-  bool find(std::string_view subject) { return cache.find(subject)->empty(); }
+        cache(trie, router::kMatchCacheEntries, &memory),
+        has_other_reactors(reactors > 1) {}
+  bool find(std::string_view subject) {
+    const router::MatchResult* const result = cache.find(subject);
+    if (result->empty()) return true;
+    if (has_other_reactors) kept.keep(result);
+    return false;
+  }
   router::MatchMemory memory;
   router::MatchCache cache;
+  const bool has_other_reactors;
+  KeptResults kept;
 };
 
 struct UncachedLookup {
@@ -57,7 +119,10 @@ struct HashLookup {
 class Trial {
  public:
   Trial(const Workload& workload, const Settings& settings)
-      : subjects_(workload.subjects), subscriptions_(workload.subscriptions), settings_(settings) {}
+      : subjects_(workload.subjects),
+        subscriptions_(workload.subscriptions),
+        matches_per_inbox_change_(workload.matches_per_inbox_change),
+        settings_(settings) {}
 
   Measurement run() {
     const auto count = static_cast<uint32_t>(subscriptions_.size());
@@ -135,6 +200,9 @@ class Trial {
   void read(Lookup lookup, uint32_t slot, std::barrier<>& together,
             std::vector<std::atomic<uint64_t>>& rates) {
     size_t next = subjects_.size() / settings_.readers * slot;
+    Inboxes inboxes(trie_, slot);
+    const uint32_t period = std::is_same_v<Lookup, HashLookup> ? 0 : matches_per_inbox_change_;
+    uint32_t since_change = 0;
     const auto look_up = [&](Clock::duration duration, size_t limit) {
       const auto start = Clock::now();
       size_t done = 0;
@@ -144,6 +212,10 @@ class Trial {
           // The compiler could drop a lookup whose result is unused.
           [[maybe_unused]] const volatile bool kept = lookup.find(subjects_[next]);
           if (++next == subjects_.size()) next = 0;
+          if (period != 0 && ++since_change == period) {
+            since_change = 0;
+            inboxes.change();
+          }
         }
         epoch_.quiescent(slot);
       }
@@ -168,6 +240,7 @@ class Trial {
 
   const std::vector<std::string>& subjects_;
   const std::vector<Subscription>& subscriptions_;
+  const uint32_t matches_per_inbox_change_;
   const Settings settings_;
   router::Epoch epoch_;
   router::SubjectTrie trie_{epoch_};

@@ -8,12 +8,14 @@
 namespace pipit::routing {
 
 inline constexpr int kRunMs = 100;
+inline constexpr uint32_t kOpenInboxes = 100;  // of each reader, if inboxes change
 
 struct Settings {
-  uint32_t reactors = 1;  // each reader gets the cache of one of this many reactors
-  uint32_t readers = 1;   // threads; at most Epoch::kMaxSlots
-  uint32_t runs = 5;      // of kRunMs each
-  bool writer = false;    // another thread subscribes and unsubscribes without a pause
+  // Each reader gets the cache of one of this many reactors. With several, results are kept for another.
+  uint32_t reactors = 1;
+  uint32_t readers = 1;  // threads; at most Epoch::kMaxSlots
+  uint32_t runs = 5;     // of kRunMs each
+  bool writer = false;   // another thread subscribes and unsubscribes without a pause
 };
 
 struct Timing {

@@ -35,8 +35,9 @@ std::optional<SublistMeasurement> measure_sublist(const Workload& workload,
   char* const program = std::getenv(kSublistProgram);
   const TemporaryFile input(std::tmpfile(), std::fclose), output(std::tmpfile(), std::fclose);
   if (program == nullptr || !input || !output) return {};
-  std::fprintf(input.get(), "%u %d %u %d %zu %zu\n", settings.readers, settings.writer ? 1 : 0,
-               settings.runs, kRunMs, counted_subjects, workload.subscriptions.size());
+  std::fprintf(input.get(), "%u %d %u %d %zu %zu %u %u\n", settings.readers,
+               settings.writer ? 1 : 0, settings.runs, kRunMs, counted_subjects,
+               workload.subscriptions.size(), workload.matches_per_inbox_change, kOpenInboxes);
   for (const Subscription& each : workload.subscriptions)
     std::fprintf(input.get(), "%s %s\n", each.subject.c_str(), each.queue.c_str());
   for (const std::string& subject : workload.subjects)

@@ -69,6 +69,13 @@ Workload replies(uint32_t inboxes) {
   return workload;
 }
 
+// Clients that subscribe to a new inbox for each request, beside traffic that fits in the cache.
+Workload changing_inboxes(uint32_t matches_per_change) {
+  Workload workload = literals(10'000);
+  workload.matches_per_inbox_change = matches_per_change;
+  return workload;
+}
+
 Workload queue_groups(uint32_t groups, uint32_t members) {
   Workload workload{uniform_traffic(1'000'000, 100'000), {}};
   for (uint32_t i = 0; i < groups * members; ++i)
@@ -97,6 +104,8 @@ std::vector<NamedWorkload> built_in_workloads() {
           {"no subscriber", [] { return news("weather", 100); }},
           {"replies", [] { return replies(1); }},
           {"replies", [] { return replies(100); }},
+          {"inboxes 1:100", [] { return changing_inboxes(100); }},
+          {"inboxes 1:2", [] { return changing_inboxes(2); }},
           {"queue groups", [] { return queue_groups(1, 200); }},
           {"queue groups", [] { return queue_groups(20, 20); }}};
 }

@@ -1,5 +1,6 @@
 // The built-in workloads of the routing benchmark. Each is the same in every run.
 #pragma once
+#include <cstdint>
 #include <functional>
 #include <string>
 #include <vector>
@@ -11,6 +12,8 @@ namespace pipit::routing {
 struct Workload {
   std::vector<std::string> subjects;  // published in this order, repeatedly
   std::vector<Subscription> subscriptions;
+  // After so many matches a reader subscribes to a new inbox, or unsubscribes from its oldest. 0: never.
+  uint32_t matches_per_inbox_change = 0;
 };
 
 struct NamedWorkload {

@@ -56,9 +56,18 @@ def threads_and_cache_sizes():
     check(hits[0] > 90 and hits[1] < 50, hits)
     done = run(b"a", b"a q", "--readers", "2", "--writer")
     check(done.returncode == 0 and int(done.stdout.split()[-1]) > 0, done)
-    for options in (["--readers", "0"], ["--reactors", "65"], ["--runs"], ["--unknown"]):
+    for options in (["--readers", "0"], ["--reactors", "65"], ["--runs"], ["--inboxes", "0"], ["--unknown"]):
         done = run(b"a", b"a", *options)
         check(done.returncode == 64 and options[0] in done.stderr.splitlines()[0], done)
+
+
+def inboxes_change():
+    subjects = b"".join(b"_INBOX.%d\n" % number for number in range(5000))
+    for first_token, are_kept in ((b"_INBOX", False), (b"orders", True)):
+        listed = subjects.replace(b"_INBOX", first_token)
+        done = run(listed, listed, "--reactors", "2", "--inboxes", "1", "--runs", "1")
+        hits = int(done.stdout.splitlines()[-1].split()[8].rstrip("%"))
+        check((hits > 95) == are_kept, first_token, done)
 
 
 def a_differing_sublist_fails():
@@ -74,4 +83,5 @@ if __name__ == "__main__":
     tap([("line ends, a byte order mark and blank lines are accepted", saved_lists_are_read),
          ("a bad list is refused with its name and line", bad_lists_are_named),
          ("the options choose threads and the size of the cache", threads_and_cache_sizes),
+         ("changing inboxes cost cache hits only under their own first token", inboxes_change),
          ("another number of subscribers in the Sublist is an error", a_differing_sublist_fails)])

@@ -1,6 +1,8 @@
 // Gives main.go access to the private types of the Sublist. See build.sh.
 package server
 
+type BenchSubscription = subscription
+
 func NewBenchSubscription(subject, queue string) *subscription {
 	created := &subscription{subject: []byte(subject)}
 	if queue != "" {

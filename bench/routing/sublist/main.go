@@ -8,6 +8,7 @@ import (
 	"log"
 	"os"
 	"slices"
+	"strconv"
 	"strings"
 	"sync"
 	"sync/atomic"
@@ -31,27 +32,58 @@ func changeSubscriptions(list *server.Sublist, subscriptions []string) {
 	}
 }
 
-// Returns the matches per second, and the next position in the subjects.
-func read(list *server.Sublist, subjects []string, next int, duration time.Duration) (uint64, int) {
+// One thread that matches, and the inboxes of its requests.
+type reader struct {
+	list     *server.Sublist
+	subjects []string
+	next     int // in subjects
+
+	period, sinceChange int // in matches; a period of 0 changes no inbox
+	prefix              string
+	inboxes             []*server.BenchSubscription // a ring of the open ones
+	opened, closed      int
+}
+
+func (r *reader) changeInbox() {
+	if r.opened-r.closed == len(r.inboxes) {
+		check(r.list.Remove(r.inboxes[r.closed%len(r.inboxes)]))
+		r.closed++
+		return
+	}
+	inbox := server.NewBenchSubscription(r.prefix+strconv.Itoa(1_000_000_000+r.opened), "")
+	check(r.list.Insert(inbox))
+	r.inboxes[r.opened%len(r.inboxes)] = inbox
+	r.opened++
+}
+
+// Returns the matches per second.
+func (r *reader) read(duration time.Duration) uint64 {
 	const lookupsPerTurn = 256
+	// Local copies, because readers that are neighbours in memory would share a cache line.
+	next, sinceChange := r.next, r.sinceChange
 	start, done := time.Now(), 0
 	for ; time.Since(start) < duration; done += lookupsPerTurn {
 		for range lookupsPerTurn {
-			list.Match(subjects[next])
-			if next++; next == len(subjects) {
+			r.list.Match(r.subjects[next])
+			if next++; next == len(r.subjects) {
 				next = 0
+			}
+			if sinceChange++; sinceChange == r.period {
+				sinceChange = 0
+				r.changeInbox()
 			}
 		}
 	}
-	return uint64(float64(done) / time.Since(start).Seconds()), next
+	r.next, r.sinceChange = next, sinceChange
+	return uint64(float64(done) / time.Since(start).Seconds())
 }
 
 func main() {
 	input, err := io.ReadAll(os.Stdin)
 	check(err)
 	lines := strings.Split(strings.TrimSuffix(string(input), "\n"), "\n")
-	var readers, writers, runs, runMs, counted, size int
-	_, err = fmt.Sscan(lines[0], &readers, &writers, &runs, &runMs, &counted, &size)
+	var readers, writers, runs, runMs, counted, size, period, openInboxes int
+	_, err = fmt.Sscan(lines[0], &readers, &writers, &runs, &runMs, &counted, &size, &period, &openInboxes)
 	check(err)
 	subscriptions, subjects := lines[1:1+size], lines[1+size:]
 
@@ -67,18 +99,17 @@ func main() {
 	for range writers {
 		go changeSubscriptions(list, subscriptions)
 	}
-	positions := make([]int, readers)
-	for reader := range readers {
-		positions[reader] = len(subjects) / readers * reader
+	threads := make([]*reader, readers)
+	for i := range readers {
+		threads[i] = &reader{list: list, subjects: subjects, next: len(subjects) / readers * i, period: period,
+			prefix: fmt.Sprintf("_INBOX.%dpH2dK0Zq0T8a", i), inboxes: make([]*server.BenchSubscription, openInboxes)}
 	}
 	rates := make([]uint64, runs)
 	for run := range runs {
 		var group sync.WaitGroup
-		for reader := range readers {
+		for _, thread := range threads {
 			group.Go(func() {
-				rate, next := read(list, subjects, positions[reader], time.Duration(runMs)*time.Millisecond)
-				positions[reader] = next
-				atomic.AddUint64(&rates[run], rate)
+				atomic.AddUint64(&rates[run], thread.read(time.Duration(runMs)*time.Millisecond))
 			})
 		}
 		group.Wait()
