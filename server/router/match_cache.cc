@@ -94,8 +94,8 @@ class Passers {
  public:
   explicit Passers(uint32_t words) : size_(words) {}
 
-  void forget() { words_ = {}; }
-  uint64_t bytes() const { return words_.size() * sizeof(uint64_t); }
+  void forget() { words_ = std::vector<uint64_t>(); }
+  uint64_t bytes() const { return words_.capacity() * sizeof(uint64_t); }
 
   // Has it come by already? From now on it has.
   bool came_by(uint64_t hash) {
@@ -454,13 +454,13 @@ void MatchCache::Impl::evict_unused(Set& set, const void* spared) {
 }
 
 void MatchCache::Impl::count_tables() {
-  const uint64_t now = sets.size() * sizeof(Set) + passers.bytes();
+  const uint64_t now = sets.capacity() * sizeof(Set) + passers.bytes();
   memory.bytes_ += now - table_bytes;
   table_bytes = now;
 }
 
 void MatchCache::Impl::drop_tables() {
-  sets = {};
+  sets = std::vector<Set>();  // `= {}` would keep the capacity
   group_lists = {};
   passers.forget();
   count_tables();

@@ -240,6 +240,20 @@ TEST_CASE("caches share a limit, and what nobody asks for is removed first") {
   CHECK(memory.bytes() <= kMax);
 }
 
+TEST_CASE("a cache that loses its last entry frees its tables") {
+  Epoch epoch;
+  SubjectTrie trie(epoch);
+  MatchMemory memory(kMatchMemoryBytes);
+  MatchCache idle(trie, kMatchCacheEntries, &memory), busy(trie, kMatchCacheEntries, &memory);
+  for (int i = 0; i < 2 * 2000; ++i) idle.find("idle." + std::to_string(i / 2));
+  REQUIRE(memory.bytes() - idle.stats().bytes > 128 * 1024);
+  busy.find("busy");
+  memory.shrink_to(0);
+  REQUIRE(idle.stats().entries == 0);
+  CHECK(memory.bytes() < 1024);
+  CHECK(idle.find("idle.0")->empty());
+}
+
 TEST_CASE("a full cache keeps its entries under a cycle of more subjects, and adopts a new one") {
   Epoch epoch;
   const SubjectTrie trie(epoch);
