@@ -225,7 +225,7 @@ void ConfigOrigins::settle() {
   NotedFields all(noted);
   places.set(places_of(options, all));
   process_places.set(places_of(process, all));
-  noted = {};
+  noted = std::vector<Noted>();  // `= {}` would keep the capacity
 }
 
 const ConfigOrigins::Place* as_read(const Options& now, const void* field,

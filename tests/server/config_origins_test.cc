@@ -35,6 +35,10 @@ constexpr const char* kLocal = "listen: \"127.0.0.1:-1\"\n";
 
 }  // namespace
 
+TEST_CASE("the options do not keep the memory of the reader's notes") {
+  CHECK(parsed(kLocal).origins->noted.capacity() == 0);
+}
+
 TEST_CASE("of keys that contradict each other one is blamed, and the other's place named") {
   const auto fault = [](const std::string& text) { return refusal(parsed(text)); };
   CHECK(fault("max_payload: 2m\n max_pending: 1m") ==
