@@ -123,7 +123,7 @@ bool KeyWatch::lacks_keys() {
 
 void KeyWatch::become_current() {
   if (std::exchange(current_, true)) return;
-  keys_ = {};
+  keys_ = std::vector<uint64_t>();  // `= {}` would keep the capacity
   if (options_.on_current) options_.on_current();
 }
 
