@@ -13,8 +13,12 @@ int main() {
   };
   auto server = pipit::Server::create({
       .dont_listen = true,
-      .websocket =
-          {.host = "127.0.0.1", .port = -1, .no_tls = true, .http_api = true, .files = "live"},
+      .websocket = {.host = "127.0.0.1",
+                    .port = -1,
+                    .no_tls = true,
+                    .same_origin = true,
+                    .http_api = true,
+                    .files = "live"},
       .slow_consumer = {{"sensor.>", pipit::SlowConsumer::keep_newest}},
   });
   if (!server) print(server.error());

@@ -25,7 +25,8 @@
 
 namespace pipit {
 
-struct LoginAnswerState;  // internal
+// Internal: not for programs.
+struct LoginAnswerState;
 struct User;
 
 // What a client on a socket sent to log in. The texts are valid until the callback returns: copy
