@@ -24,34 +24,35 @@ namespace pipit::net {
 // pages of one application, get the same frames. Comparing costs a hundredth of compressing.
 class WsCompressed {
  public:
+  // One message in a single frame or in fragments, or a message for each MQTT packet.
+  enum class Form : uint8_t { one_frame, fragments, packets };
   struct Entry {
     std::string text, frames;
     size_t begin = 0;  // of the frames, which end with the string
     int window_bits = 0;
-    bool in_pieces = false;
+    Form form = Form::one_frame;
 
     std::string_view bytes() const { return std::string_view(frames).substr(begin); }
   };
 
-  const Entry* find(std::span<const iovec> parts, size_t size, int window_bits,
-                    bool in_pieces) const {
+  const Entry* find(std::span<const iovec> parts, size_t size, int window_bits, Form form) const {
     for (size_t i = 0; i < std::min(next_, entries_.size()); ++i) {
       const Entry& entry = entries_[i];
-      if (entry.text.size() == size && entry.window_bits == window_bits &&
-          entry.in_pieces == in_pieces && is_text(parts, entry.text.data()))
+      if (entry.text.size() == size && entry.window_bits == window_bits && entry.form == form &&
+          is_text(parts, entry.text.data()))
         return &entry;
     }
     return nullptr;
   }
   // Adds an entry for this text, in place of the oldest one. The caller has to make its frames.
-  Entry& add(std::span<const iovec> parts, size_t size, int window_bits, bool in_pieces) {
+  Entry& add(std::span<const iovec> parts, size_t size, int window_bits, Form form) {
     Entry& entry = entries_[next_++ % entries_.size()];
     entry.text.clear();
     entry.text.reserve(size);
     for (const iovec& part : parts)
       entry.text.append(static_cast<const char*>(part.iov_base), part.iov_len);
     entry.window_bits = window_bits;
-    entry.in_pieces = in_pieces;
+    entry.form = form;
     return entry;
   }
   // One entry keeps its memory for the next turn.

@@ -203,9 +203,8 @@ void WsStream::Impl::refuse(int status, const char* reason) {
 
 void WsStream::Impl::open(const WsUpgrade& upgrade, std::string_view user_agent) {
   state_ = State::open;
-  // Small MQTT clients, such as Paho C, read only one packet from a frame. They offer no compression, which would gain
-  // little on single packets.
-  const bool frame_per_packet = upgrade.mqtt && !upgrade.browser && !upgrade.compression;
+  // Small MQTT clients, such as Paho C, read only one packet from a frame.
+  const bool frame_per_packet = upgrade.mqtt && !upgrade.browser;
   writer_.set_rules({upgrade.compression, upgrade.server_max_window_bits, upgrade.browser,
                      upgrade.browser && WsWriter::is_tested_browser(user_agent), frame_per_packet});
   const Settings& settings = handshake_->settings;

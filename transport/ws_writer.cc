@@ -22,6 +22,7 @@ constexpr int64_t kBlocked = -1;
 // Text of one compressed message, an eighth more if that is all: what the stream has to hold for a slow reader is
 // bounded.
 constexpr size_t kCompressAtOnce = 256 * 1024;
+constexpr size_t kMaxCompressAtOnce = kCompressAtOnce + kCompressAtOnce / 8;
 // In front of what is compressed, for the head of the usual, only frame.
 constexpr size_t kHeadRoom = 10;
 // Control frames that wait for a slow reader.
@@ -30,6 +31,9 @@ constexpr size_t kControlMax = 4096;
 constexpr size_t kPacketsAtOnce = 2048;
 
 iovec part_of(std::string_view bytes) { return {const_cast<char*>(bytes.data()), bytes.size()}; }
+
+// How many of `size` bytes go into the next compressed message. It leaves no tiny rest.
+size_t compress_step(size_t size) { return size > kMaxCompressAtOnce ? kCompressAtOnce : size; }
 
 void drop_front(std::string& bytes, size_t count) {
   if (count < bytes.size())
@@ -79,6 +83,17 @@ struct WsWriter::Cursor {
       const auto byte = static_cast<uint8_t>(*next);
       body_size |= size_t{byte & 0x7fU} << (7 * (i - 1));
       if (byte < 0x80 || i == kMaxLengthBytes) return i + 1 + body_size;
+    }
+  }
+  // The total size of the next MQTT packets that fit whole into `room` bytes.
+  size_t whole_packets_size(size_t room) const {
+    Cursor ahead = *this;
+    size_t size = 0;
+    while (true) {
+      const size_t next = ahead.packet_size();
+      if (next == 0 || next > room - size) return size;
+      ahead.skip(next);
+      size += next;
     }
   }
 };
@@ -229,6 +244,7 @@ size_t WsWriter::account(size_t taken) {
 }
 
 size_t WsWriter::write_compressed(Cursor& cursor, size_t total) {
+  if (!complete_packet_start(cursor)) return write_packets(cursor, total);
   size_t done = 0;
   if (frame_left_ > 0) {
     std::vector<iovec>& first = scratch_.message_parts;
@@ -245,16 +261,25 @@ size_t WsWriter::write_compressed(Cursor& cursor, size_t total) {
     ++done;
   }
   while (done < total) {
-    size_t size = total - done;
-    if (size > kCompressAtOnce + kCompressAtOnce / 8) size = kCompressAtOnce;  // no tiny rest
+    const size_t rest = total - done;
+    if (rules_.frame_per_packet && packet_left_ == 0 && cursor.packet_size() > kMaxCompressAtOnce)
+      packet_left_ = static_cast<uint32_t>(cursor.packet_size());
+    size_t size = compress_step(rest);
+    Form form = rules_.tested_browser ? Form::fragments : Form::one_frame;
+    if (packet_left_ > 0) {
+      size = compress_step(std::min<size_t>(packet_left_, rest));
+      packet_left_ -= static_cast<uint32_t>(size);
+    } else if (rules_.frame_per_packet) {
+      size = cursor.whole_packets_size(std::min(rest, kMaxCompressAtOnce));
+      // Only an uncompressed frame can begin before its packet is complete.
+      if (size == 0 || rest <= kCompressAbove) return done + write_packets(cursor, rest);
+      form = Form::packets;
+    }
     std::vector<iovec>& message = scratch_.message_parts;
     message.clear();
     cursor.take(size, message);
-    if (size <= kCompressAbove) {
-      size_t count = write_plain(message);
-      return done + count;
-    }
-    const std::string_view frames = compressed(message, size);
+    if (size <= kCompressAbove && !rules_.frame_per_packet) return done + write_plain(message);
+    const std::string_view frames = compressed(message, size, form);
     size_t whole = control_.size() + frames.size();
     iovec out[] = {part_of(control_), part_of(frames)};
     size_t taken = below_->write(out);
@@ -272,26 +297,55 @@ size_t WsWriter::write_compressed(Cursor& cursor, size_t total) {
   return done;
 }
 
-// The frames of `text` as one compressed message. Valid until the next call for any stream of the loop.
-std::string_view WsWriter::compressed(std::span<const iovec> text, size_t size) {
+// The compressed frames of `text`. Valid until the next call for any stream of the loop.
+std::string_view WsWriter::compressed(std::span<const iovec> text, size_t size, Form form) {
   WsCompressed& known = scratch_.compressed;
-  if (const auto* same = known.find(text, size, rules_.window_bits, in_pieces()))
-    return same->bytes();
-  WsCompressed::Entry& entry = known.add(text, size, rules_.window_bits, in_pieces());
-  if (!scratch_.deflater) scratch_.deflater = std::make_unique<FastDeflate>();
-  entry.frames.assign(kHeadRoom, '\0');
-  scratch_.deflater->run(entry.text, rules_.window_bits, entry.frames);
-  ++scratch_.deflated;
-  frame(entry);
+  if (const auto* same = known.find(text, size, rules_.window_bits, form)) return same->bytes();
+  WsCompressed::Entry& entry = known.add(text, size, rules_.window_bits, form);
+  if (form == Form::packets) {
+    frame_packets(entry);
+  } else {
+    entry.frames.assign(kHeadRoom, '\0');
+    deflate(entry.text, entry.frames);
+    frame(entry);
+  }
   return entry.bytes();
 }
 
+void WsWriter::deflate(std::string_view text, std::string& out) {
+  if (!scratch_.deflater) scratch_.deflater = std::make_unique<FastDeflate>();
+  scratch_.deflater->run(text, rules_.window_bits, out);
+  ++scratch_.deflated;
+}
+
+// The packets of a write share one entry. With an entry for each, a long write would evict its own start before the next
+// stream asks for it, and the entries of all other streams too.
+void WsWriter::frame_packets(WsCompressed::Entry& entry) {
+  std::string& frames = entry.frames;
+  frames.clear();
+  entry.begin = 0;
+  for (std::string_view rest = entry.text; !rest.empty();) {
+    const std::string_view packet = rest.substr(0, Cursor{}.packet_size(rest));
+    rest.remove_prefix(packet.size());
+    const size_t begin = frames.size();
+    uint8_t first = kWsFin | kWsBinary;
+    if (packet.size() > kCompressAbove) {
+      deflate(packet, frames);
+      first |= kWsRsv1;
+    } else {
+      frames += packet;
+    }
+    char head[kHeadRoom];
+    frames.insert(begin, head, write_ws_head(head, first, frames.size() - begin));
+  }
+}
+
 // Puts heads into the compressed bytes that lie after kHeadRoom.
-void WsWriter::frame(WsCompressed::Entry& entry) const {
+void WsWriter::frame(WsCompressed::Entry& entry) {
   std::string& bytes = entry.frames;
   const size_t size = bytes.size() - kHeadRoom;
   char head[kHeadRoom];
-  if (!in_pieces() || size <= kBrowserFrame) {
+  if (entry.form == Form::one_frame || size <= kBrowserFrame) {
     const size_t head_size = write_ws_head(head, kWsFin | kWsRsv1 | kWsBinary, size);
     entry.begin = kHeadRoom - head_size;
     bytes.replace(entry.begin, head_size, head, head_size);

@@ -7,6 +7,7 @@
 // I3  Of a compressed message the last byte is not taken before the kernel has all of it (tail_):
 //     the caller goes on waiting, and his deadlines go on counting.
 // I4  packet_start_ holds the taken bytes of an MQTT packet whose size is not known yet. No frame is open then.
+// I5  An MQTT packet that is too large to compress at once takes several messages. packet_left_ counts its remaining bytes.
 #pragma once
 #include <array>
 #include <cstddef>
@@ -35,7 +36,7 @@ class WsWriter {
     int window_bits = 15;
     bool browser = false;
     bool tested_browser = false;  // implies `browser`
-    // The bytes are MQTT packets, and each gets its own frame. Excludes `browser` and `compression`.
+    // The bytes are MQTT packets, and each gets its own frame. Excludes `browser`.
     bool frame_per_packet = false;
   };
   // True for the browsers that are tested with messages above nats-server's 4 KiB, and with fragments of compressed ones.
@@ -60,7 +61,7 @@ class WsWriter {
 
  private:
   struct Cursor;
-  bool in_pieces() const { return rules_.tested_browser; }
+  using Form = WsCompressed::Form;
   size_t write_plain(std::span<const iovec> parts);
   size_t write_compressed(Cursor& cursor, size_t total);
   size_t write_packets(Cursor& cursor, size_t total);
@@ -69,8 +70,10 @@ class WsWriter {
   size_t frame_limit(size_t sent) const;
   size_t write_burst(std::span<const iovec> parts, size_t total);
   size_t account(size_t taken);
-  std::string_view compressed(std::span<const iovec> text, size_t size);
-  void frame(WsCompressed::Entry& entry) const;
+  std::string_view compressed(std::span<const iovec> text, size_t size, Form form);
+  void deflate(std::string_view text, std::string& out);
+  void frame_packets(WsCompressed::Entry& entry);
+  static void frame(WsCompressed::Entry& entry);
 
   ByteStream* below_;
   WsScratch::Impl& scratch_;
@@ -79,6 +82,7 @@ class WsWriter {
   uint64_t frame_left_ = 0;
   int64_t drained_ns_ = 0;    // monotonic: the burst's last write; negative: it was blocked
   uint32_t burst_bytes_ = 0;  // written since the last pause, up to the size of the largest message
+  uint32_t packet_left_ = 0;
   bool tail_ = false;
   uint8_t packet_start_size_ = 0;
   std::array<char, 4> packet_start_{};

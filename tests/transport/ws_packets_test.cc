@@ -21,6 +21,10 @@ namespace {
 
 constexpr std::string_view kMqtt = "Sec-WebSocket-Protocol: mqtt\r\n";
 
+// The header fields of a client without compression, and of one that offers it.
+const std::string kClients[] = {
+    std::string(kMqtt), std::string(kMqtt) + "Sec-WebSocket-Extensions: permessage-deflate\r\n"};
+
 WsPeer::Setup with_mqtt() {
   WsPeer::Setup setup;
   setup.rules.mqtt = true;
@@ -49,6 +53,8 @@ Packets data_frames(WsPeer& peer, size_t expected_pongs = 0) {
     REQUIRE(frame->fin);
     if (frame->op == kWsPong)
       ++pongs;
+    else if (frame->rsv != 0)
+      payloads.push_back(pipit::test::inflate_message(frame->payload).value());
     else
       payloads.push_back(frame->payload);
   }
@@ -102,62 +108,122 @@ TEST_CASE("MQTT packets of all sizes get their own frames, in one write") {
   CHECK((data_frames(peer) == packets));
 }
 
-TEST_CASE("a long run of MQTT packets is taken whole") {
+TEST_CASE(
+    "with compression, each MQTT packet is compressed by itself, and all leave in one write") {
+  if (!kDeflateBuilt) return;
+  int writes = 0;
   WsPeer peer(with_mqtt());
-  peer.upgrade(kMqtt);
-  const Packets packets(5000, packet(2));
-  CHECK(write_parts(peer, joined(packets)) == 5000 * 4);
+  peer.upgrade(kClients[1]);
+  peer.stream->wrap_below_frames([&writes](std::unique_ptr<ByteStream> below) {
+    return std::make_unique<WriteCounter>(std::move(below), writes);
+  });
+  const Packets packets{packet(0), packet(62), packet(63), packet(200'000), packet(63), packet(1)};
+  const std::string bytes = joined(packets);
+  CHECK(write_parts(peer, bytes) == bytes.size());
+  CHECK(writes == 1);
+  CHECK(peer.wire->written().size() < bytes.size() / 10);
   CHECK((data_frames(peer) == packets));
+}
+
+TEST_CASE(
+    "MQTT clients that get the same packets share their compression, but not with a browser") {
+  if (!kDeflateBuilt) return;
+  Packets packets;
+  for (size_t size = 100; size < 200; ++size) packets.push_back(packet(size));
+  const std::string bytes = joined(packets);
+  WsScratch scratch;
+  const auto frames_for = [&](const std::string& fields) {
+    WsPeer peer(with_mqtt(), &scratch);
+    peer.upgrade(fields);
+    CHECK(write_parts(peer, bytes) == bytes.size());
+    return data_frames(peer);
+  };
+  for (int round = 0; round < 2; ++round) {
+    CHECK((frames_for(kClients[1] + "User-Agent: Mozilla/5.0\r\n") == Packets{bytes}));
+    CHECK((frames_for(kClients[1]) == packets));
+    CHECK(scratch.messages_deflated() == 1 + packets.size());
+  }
+}
+
+TEST_CASE("a large MQTT packet is compressed in steps, and shares no message with another") {
+  if (!kDeflateBuilt) return;
+  WsPeer peer(with_mqtt());
+  peer.upgrade(kClients[1]);
+  const std::string large = packet(2'000'000), bytes = packet(1) + large + packet(2);
+  peer.wire->allow(0);
+  size_t done = peer.write(bytes);
+  CHECK(done < 300'000);
+  peer.wire->allow(bytes.size());
+  done += peer.write(bytes.substr(done, 700'000));
+  CHECK(done + peer.write(bytes.substr(done)) == bytes.size());
+  CHECK(peer.wire->written().size() < bytes.size() / 10);
+  const Packets messages = data_frames(peer);
+  REQUIRE(messages.size() > 2);
+  CHECK(messages.front() == packet(1));
+  CHECK(messages.back() == packet(2));
+  CHECK((joined(messages) == bytes));
+}
+
+TEST_CASE("a long run of MQTT packets is taken whole") {
+  for (const std::string& fields : kClients) {
+    WsPeer peer(with_mqtt());
+    peer.upgrade(fields);
+    const Packets packets(6000, packet(58));
+    CHECK(write_parts(peer, joined(packets)) == 6000 * 60);
+    CHECK((data_frames(peer) == packets));
+  }
 }
 
 TEST_CASE("a write may end anywhere in the fixed header of an MQTT packet") {
   const Packets packets{packet(0), packet(2097152), packet(0)};
   const std::string bytes = joined(packets);
-  WsPeer peer(with_mqtt());
-  peer.upgrade(kMqtt);
-  for (size_t i = 0; i < 8; ++i) CHECK(peer.write(bytes.substr(i, 1)) == 1);
-  CHECK(peer.write(bytes.substr(8, bytes.size() - 9)) == bytes.size() - 9);
-  CHECK(peer.write(bytes.substr(bytes.size() - 1)) == 1);
-  CHECK((data_frames(peer) == packets));
+  for (const std::string& fields : kClients) {
+    WsPeer peer(with_mqtt());
+    peer.upgrade(fields);
+    for (size_t i = 0; i < 8; ++i) CHECK(peer.write(bytes.substr(i, 1)) == 1);
+    CHECK(peer.write(bytes.substr(8, bytes.size() - 9)) == bytes.size() - 9);
+    CHECK(peer.write(bytes.substr(bytes.size() - 1)) == 1);
+    CHECK((data_frames(peer) == packets));
+  }
 }
 
 TEST_CASE("a slow MQTT client gets whole packets and its pong, and no payload is held for it") {
   const Packets packets{packet(0), packet(130), packet(0), packet(3), packet(200), packet(0)};
   const std::string bytes = joined(packets);
-  for (const size_t write_size : {1U, 2U, 3U, 5U, 67U, 1000U})
-    for (const size_t room : {1U, 2U, 3U, 7U, 100U}) {
-      CAPTURE(write_size);
-      CAPTURE(room);
-      WsPeer peer(with_mqtt());
-      peer.upgrade(kMqtt);
-      size_t done = 0;
-      // Like a connection, it stops at a short write and continues only when it is told that there is room.
-      peer.handler.when_writable = [&] {
-        while (done < bytes.size()) {
-          const std::string piece = bytes.substr(done, write_size);
-          const size_t taken = write_parts(peer, piece);
-          done += taken;
-          if (taken < piece.size()) return;
+  for (const std::string& fields : kClients)
+    for (const size_t write_size : {1U, 2U, 3U, 5U, 67U, 135U, 136U, 150U, 1000U})
+      for (const size_t room : {1U, 2U, 3U, 7U, 100U}) {
+        CAPTURE(fields);
+        CAPTURE(write_size);
+        CAPTURE(room);
+        WsPeer peer(with_mqtt());
+        peer.upgrade(fields);
+        size_t done = 0;
+        // Like a connection, it stops at a short write and continues only when it is told that there is room.
+        peer.handler.when_writable = [&] {
+          while (done < bytes.size()) {
+            const std::string piece = bytes.substr(done, write_size);
+            const size_t taken = write_parts(peer, piece);
+            done += taken;
+            if (taken < piece.size()) return;
+          }
+        };
+        peer.wire->allow(0);
+        peer.handler.when_writable();
+        for (size_t turn = 0; turn < 2 * bytes.size(); ++turn) {
+          peer.wire->allow(room);
+          if (turn == 2) peer.send({.op = kWsPing, .payload = "p"});
+          REQUIRE(peer.stream->held_bytes() < (peer.stream->compresses() ? 100 : 20));
         }
-      };
-      peer.wire->allow(0);
-      peer.handler.when_writable();
-      for (size_t turn = 0; turn < 2 * bytes.size(); ++turn) {
-        peer.wire->allow(room);
-        if (turn == 2) peer.send({.op = kWsPing, .payload = "p"});
-        REQUIRE(peer.stream->held_bytes() < 20);
+        CHECK((data_frames(peer, 1) == packets));
       }
-      CHECK((data_frames(peer, 1) == packets));
-    }
 }
 
-TEST_CASE("browsers, clients with compression and NATS clients get a write as one frame") {
+TEST_CASE("browsers and NATS clients get a write as one frame") {
   const Packets packets{packet(1), packet(2)};
-  std::vector<std::string> requests{std::string(kMqtt) + "User-Agent: Mozilla/5.0 Chrome/120.0\r\n",
-                                    std::string(kMqtt) + "User-Agent: Mozilla/5.0 Safari/605.1\r\n",
-                                    ""};
-  if (kDeflateBuilt)
-    requests.push_back(std::string(kMqtt) + "Sec-WebSocket-Extensions: permessage-deflate\r\n");
+  const std::string requests[] = {kClients[0] + "User-Agent: Mozilla/5.0 Chrome/120.0\r\n",
+                                  kClients[0] + "User-Agent: Mozilla/5.0 Safari/605.1\r\n",
+                                  kClients[1] + "User-Agent: Mozilla/5.0 Chrome/120.0\r\n", ""};
   for (const std::string& fields : requests) {
     CAPTURE(fields);
     WsPeer peer(with_mqtt());
