@@ -44,7 +44,8 @@ def hello():
 def threads_follow_the_reactors(stage, config, expected):
     base = stage.certificate("rsa-4096")
     with ServerProcess(PIPIT, f"""listen: "127.0.0.1:-1", reactors: 6, {config}
-            tls {{ cert_file: "{base}.pem", key_file: "{base}.key", handshake_first: true }}""") as server:
+            tls {{ cert_file: "{base}.pem", key_file: "{base}.key", handshake_first: true }}""",
+                       env=os.environ | {"PIPIT_OPTIONAL_SYSCALLS": "1"}) as server:
         equal(handshake_threads(server.ready()), 0)
         flight = hello()
 

@@ -1,5 +1,6 @@
 #!/usr/bin/env python3
 """The broker and the library under systemd's system call filter @system-service, which kills a process at any other call.
+As in many hardened units, the filter also denies @privileged and @resources.
 
     call_filter_test.py PIPIT HOST      HOST: a program that embeds a server with a store, and exits with status 0
 """
@@ -33,10 +34,15 @@ from tests.support.web_server import Authority
 
 PIPIT, HOST = (str(Path(word).resolve()) for word in sys.argv[1:3])
 UNIT = (Path(__file__).resolve().parents[2] / "server/package/debian/pipit.service").read_text()
+[UNIT_FILTER] = re.findall(r"^SystemCallFilter=(.*)", UNIT, re.MULTILINE)
+IN_A_CONTAINER = {name: value for name, value in os.environ.items() if name not in ("INVOCATION_ID", "PIPIT_OPTIONAL_SYSCALLS")}
+IN_A_UNIT = IN_A_CONTAINER | {"INVOCATION_ID": "1" * 32}
+IN_OUR_UNIT = IN_A_UNIT | dict(re.findall(r"^Environment=(\w+)=(.*)", UNIT, re.MULTILINE))
 KILL_PROCESS, ALLOW = ctypes.c_uint32(0x80000000), ctypes.c_uint32(0x7FFF0000)
 STORE = 'listen: "127.0.0.1:-1"\nhttp: "127.0.0.1:-1"\njetstream { store_dir: "@DIR@/store" }\n'
 BCRYPT_OF_RIGHT = "$2a$04$abcdefghijklmnopqrstuuFmEfrkTQnczNzw475xE2VhDrK1uwJiC"
 QUOTA_BYTES = 2 << 20
+WORKER_NICENESS = 5
 
 
 def program(name: str) -> str:
@@ -52,9 +58,9 @@ def calls_in(name: str) -> set[str]:
     return set().union(*map(calls_in, re.findall(r"^ +([@\w-]+)$", listing, re.MULTILINE)))
 
 
-def killing_filter(allowed: str = "@system-service") -> Callable[[], None]:
-    """Returns a function that installs the filter in a child process. `allowed` is a value of SystemCallFilter=."""
-    calls = set().union(*map(calls_in, allowed.split()))
+def killing_filter(allowed: str = "@system-service", denied: str = "@privileged @resources") -> Callable[[], None]:
+    """Returns a function that installs the filter in a child process. The arguments are values of SystemCallFilter=."""
+    calls = set().union(*map(calls_in, allowed.split())).difference(*map(calls_in, denied.split()))
     seccomp = ctypes.CDLL("libseccomp.so.2")
     seccomp.seccomp_init.restype = ctypes.c_void_p
     rules = ctypes.c_void_p(seccomp.seccomp_init(KILL_PROCESS))
@@ -82,7 +88,7 @@ def the_broker_serves() -> None:
             leafnodes {{ listen: "127.0.0.1:-1" }}
             """
         login = {"user": "ann", "pass": "right"}
-        with ServerProcess(PIPIT, config, preexec_fn=killing_filter()) as hub:
+        with ServerProcess(PIPIT, config, preexec_fn=killing_filter(), env=IN_A_UNIT) as hub:
             with NatsClient(hub.ready().port(), **login) as client:
                 api(client, "STREAM.CREATE.ORDERS", name="ORDERS", subjects=["orders"])
                 Device(hub.port("MQTT clients"), "till", user="ann", password="right").publish("orders", "by MQTT", qos=1)
@@ -91,7 +97,7 @@ def the_broker_serves() -> None:
                 equal(page.flush(), [])
                 remote = f'url: "nats://ann:right@localhost:{hub.port("leafnode connections")}"'
                 with ServerProcess(PIPIT, f'listen: "127.0.0.1:-1"\nleafnodes {{ remotes: [{{ {remote} }}] }}',
-                                   preexec_fn=killing_filter()):
+                                   preexec_fn=killing_filter(), env=IN_A_UNIT):
                     wait_until(lambda: hub.json("/leafz")["leafs"])
                 await_stream(client, "ORDERS", messages=2)
                 api(client, "CONSUMER.CREATE.ORDERS.reader", stream_name="ORDERS", config={"durable_name": "reader"})
@@ -110,7 +116,8 @@ def the_broker_serves() -> None:
 
 
 def a_program_embeds_a_server() -> None:
-    done = subprocess.run([HOST], preexec_fn=killing_filter(), capture_output=True, text=True, timeout=PATIENCE_S, check=False)
+    done = subprocess.run([HOST], preexec_fn=killing_filter(), env=IN_A_UNIT, capture_output=True, text=True,
+                          timeout=PATIENCE_S, check=False)
     check(done.returncode == 0, done)
 
 
@@ -131,10 +138,18 @@ def a_quota_sizes_the_store_without_a_filter() -> None:
 
 
 def a_quota_sizes_the_store_under_our_own_unit() -> None:
-    [allowed] = re.findall(r"^SystemCallFilter=(.*)", UNIT, re.MULTILINE)
-    variables = dict(re.findall(r"^Environment=(\w+)=(.*)", UNIT, re.MULTILINE))
-    install = killing_filter(allowed + " @debug")  # for strace
-    check_that_a_quota_counts(preexec_fn=install, env=os.environ | variables)
+    install = killing_filter(UNIT_FILTER + " @debug", denied="")  # for strace
+    check_that_a_quota_counts(preexec_fn=install, env=IN_OUR_UNIT)
+
+
+def check_that_logins_have_a_lower_priority(allowed: str, environment: dict[str, str]) -> None:
+    if os.getpriority(os.PRIO_PROCESS, 0) >= WORKER_NICENESS:
+        raise Skipped("the system does not let a thread raise its priority")
+    config = f'listen: "127.0.0.1:-1"\nauthorization {{ user: ann, password: "{BCRYPT_OF_RIGHT}" }}'
+    with (ServerProcess(PIPIT, config, preexec_fn=killing_filter(allowed, denied=""), env=environment) as server,
+          NatsClient(server.ready().port(), user="ann", **{"pass": "right"}) as client):
+        client.flush()
+        check(WORKER_NICENESS in [os.getpriority(os.PRIO_PROCESS, int(task)) for task in os.listdir(f"/proc/{server.pid}/task")])
 
 
 tap([
@@ -143,4 +158,7 @@ tap([
     ("a program embeds a server", a_program_embeds_a_server),
     ("a quota sizes the store without a filter", a_quota_sizes_the_store_without_a_filter),
     ("a quota sizes the store under our own unit", a_quota_sizes_the_store_under_our_own_unit),
+    ("logins have a lower priority under our own unit", lambda: check_that_logins_have_a_lower_priority(UNIT_FILTER, IN_OUR_UNIT)),
+    ("logins have a lower priority under a container's filter",
+     lambda: check_that_logins_have_a_lower_priority("@system-service", IN_A_CONTAINER)),
 ])

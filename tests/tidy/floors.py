@@ -30,7 +30,8 @@ THIRD_PARTY = re.compile(
 C_STANDARD = {"stddef.h", "stdint.h"}
 # Headers of the platform folders that show types of the operating system.
 SYSTEM_TYPES = {"transport/platform/posix_socket.h", "transport/platform/system_address.h",
-                "transport/platform/windows_system.h", "server/process/platform/reload_signal.h"}
+                "transport/platform/windows_system.h", "server/process/platform/reload_signal.h",
+                "transport/platform/linux_call_filter.h"}
 # Headers of the standard library by which a floor would wait, read a clock or touch a file.
 WORLD = {"atomic", "barrier", "chrono", "condition_variable", "csignal", "ctime", "filesystem",
          "fstream", "future", "iostream", "latch", "mutex", "semaphore", "shared_mutex",
@@ -64,7 +65,8 @@ FLOORS = (
     Floor("server/router/", ours=("protocol/subject.h", "transport/platform/pages.h", "transport/platform/random.h"),
           third_party=("xxhash.h",), world=THREADS),
     Floor(BUDGET, world=THREADS),
-    Floor("jetstream/store/platform/", ours=("jetstream/store/", BUDGET), system=True, world=THREADS),
+    Floor("jetstream/store/platform/", ours=("jetstream/store/", BUDGET, "transport/platform/linux_call_filter.h"),
+          system=True, world=THREADS),
     Floor("jetstream/store/", ours=(BUDGET,), third_party=("lz4.h", "xxhash.h"), world=THREADS),
     Floor("jetstream/archive/", ours=("protocol/",), third_party=("snappy-c.h",)),
     Floor("jetstream/", ours=("jetstream/store/", "jetstream/archive/", "protocol/", BUDGET),

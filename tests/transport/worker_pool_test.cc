@@ -14,9 +14,11 @@
 #include <thread>
 
 #include "tests/support/latch.h"
+#include "transport/platform/linux_call_filter.h"
 
 namespace worker_pool_test {
 
+using pipit::net::may_set_priority;
 using pipit::net::WorkerPool;
 using pipit::test::Latch;
 using Clock = WorkerPool::Clock;
@@ -142,7 +144,7 @@ TEST_CASE("the niceness applies to the threads of the pool alone") {
   std::promise<int> niceness;
   WorkerPool pool(1, 19);
   pool.post([&] { niceness.set_value(getpriority(PRIO_PROCESS, 0)); });
-  CHECK(niceness.get_future().get() == 19);
+  CHECK(niceness.get_future().get() == (may_set_priority() ? 19 : before));
   CHECK(getpriority(PRIO_PROCESS, 0) == before);
 }
 

@@ -11,6 +11,7 @@
 #include <algorithm>
 #include <cerrno>
 
+#include "transport/platform/linux_call_filter.h"
 #include "transport/platform/posix_socket.h"
 #include "transport/platform/process.h"
 #include "transport/platform/socket.h"
@@ -62,7 +63,9 @@ void Wake::clear() const {
 }
 
 // Against POSIX, Linux applies it to the calling thread alone.
-void lower_thread_priority(int niceness) { setpriority(PRIO_PROCESS, 0, niceness); }
+void lower_thread_priority(int niceness) {
+  if (may_set_priority()) setpriority(PRIO_PROCESS, 0, niceness);
+}
 
 uint32_t allowed_cpus() {
   cpu_set_t set;

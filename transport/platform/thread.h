@@ -17,6 +17,7 @@ class SignalsBlocked {
 };
 
 // Linux sets this nice value, macOS and Windows a lower class. Other systems have neither for a single thread.
+// It does nothing in a systemd unit whose system call filter might kill the process.
 void lower_thread_priority(int niceness);
 
 // Names the calling thread for debuggers and crash reports. `name` has at most 15 characters. Windows ignores it.

@@ -18,7 +18,7 @@ int allocate_blocks(int file, uint64_t size);
 ptrdiff_t read_cached(int file, std::span<std::byte> into, uint64_t offset);
 
 // The bytes that quotas leave to this user and group; UINT64_MAX if there are none, or the system does not tell.
-// Under a system call filter, Linux is asked only if the environment has PIPIT_READ_QUOTAS=1.
+// Linux is not asked under a system call filter that might kill the process.
 uint64_t left_of_quotas(int folder);
 
 // Returns an id that changes with each boot, or an empty string if it is unknown.

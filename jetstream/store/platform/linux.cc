@@ -1,5 +1,4 @@
 #include <fcntl.h>
-#include <sys/prctl.h>
 #include <sys/quota.h>
 #include <sys/stat.h>
 #include <sys/syscall.h>
@@ -8,25 +7,12 @@
 
 #include <algorithm>
 #include <cerrno>
-#include <cstdlib>
-#include <string_view>
 
 #include "jetstream/store/platform/disk_calls.h"
+#include "transport/platform/linux_call_filter.h"
 
 namespace pipit::js::store {
 namespace {
-
-// systemd's @system-service lacks quotactl_fd, and by default its filter kills the process. A process cannot inspect its
-// filter, so a unit that allows the call has to say so. A host can add a filter at any time, and to single threads.
-bool may_read_quotas() {
-  static const bool is_allowed = [] {
-    const char* const value = std::getenv("PIPIT_READ_QUOTAS");
-    return value != nullptr && std::string_view(value) == "1";
-  }();
-  if (is_allowed) return true;
-  const int mode = ::prctl(PR_GET_SECCOMP, 0L, 0L, 0L, 0L);
-  return mode == 0 || (mode < 0 && errno == EINVAL);  // EINVAL: the kernel has no seccomp
-}
 
 uint64_t left_of_quota([[maybe_unused]] int folder, [[maybe_unused]] int kind,
                        [[maybe_unused]] unsigned id) {
@@ -70,7 +56,7 @@ ptrdiff_t read_cached(int file, std::span<std::byte> into, uint64_t offset) {
 }
 
 uint64_t left_of_quotas(int folder) {
-  if (!may_read_quotas()) return UINT64_MAX;
+  if (!net::may_make_optional_calls()) return UINT64_MAX;
   return std::min(left_of_quota(folder, USRQUOTA, ::geteuid()),
                   left_of_quota(folder, GRPQUOTA, ::getegid()));
 }
