@@ -373,7 +373,7 @@ void Endpoint::note(ConnectionEvent::Kind kind, std::string_view reason) {
   if (!reactor_.events().wanted()) return;
   const std::string_view transport = transport_name(way_);
   reactor_.events().note({kind, shown_number(cid_), transport, peer().host, peer().port,
-                          details().name, details().user, reason});
+                          details().name, details().user, reason, way_.protocol == Protocol::http});
 }
 
 // ---- Log and monitoring.

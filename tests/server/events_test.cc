@@ -3,9 +3,11 @@
 // on WebSocket alike; and that the callback may use a Client.
 #include <doctest/doctest.h>
 
+#include <algorithm>
 #include <string>
 #include <vector>
 
+#include "pipit_config.h"
 #include "tests/server/embedded.h"
 #include "tests/support/ws_frame.h"
 
@@ -23,6 +25,7 @@ struct Told {
   uint64_t cid;
   std::string transport, host, name, user, reason;
   uint16_t port;
+  bool is_http;
 };
 
 struct World {
@@ -30,8 +33,8 @@ struct World {
       : host([&] {
           options.on_event = [this](const ConnectionEvent& e) {
             told.push_back({e.kind, e.cid, std::string(e.transport), std::string(e.host),
-                            std::string(e.name), std::string(e.user), std::string(e.reason),
-                            e.port});
+                            std::string(e.name), std::string(e.user), std::string(e.reason), e.port,
+                            e.is_http});
           };
           return options;
         }()) {}
@@ -100,6 +103,7 @@ TEST_CASE("connected, authenticated, disconnected: in this order, and who it was
   for (const Told& told : world.told) {
     CHECK(told.cid == world.told[0].cid);
     CHECK(told.transport == (websocket ? "websocket" : "tcp"));
+    CHECK_FALSE(told.is_http);
     CHECK(told.host == "127.0.0.1");
     CHECK(told.port != 0);
     CHECK(told.port == world.told[0].port);
@@ -166,6 +170,26 @@ TEST_CASE("what half opens a WebSocket is no client: nobody is told") {
   CHECK(half.sees_the_end(world.host));
   CHECK(world.told.empty());
 }
+
+#if PIPIT_WEBSOCKET && PIPIT_HTTP
+TEST_CASE("is_http tells plain HTTP requests from the WebSocket that follows them") {
+  Options options = local_options();
+  options.websocket.port = -1;
+  options.websocket.no_tls = options.websocket.http_api = true;
+  World world(options);
+  Talk page(world.host.server->websocket_port());
+  page.say("POST /pub/a HTTP/1.1\r\nHost: 127.0.0.1\r\nContent-Length: 0\r\n\r\n");
+  REQUIRE(page.hears(world.host, "HTTP/1.1 20"));
+  page.say(upgrade_request("/", ""));
+  REQUIRE(page.hears(world.host, "INFO {"));
+  REQUIRE(world.hears_of(4));
+  for (const Told& told : world.told) {
+    CHECK(told.transport == "websocket");
+    CHECK(told.is_http == (told.cid == world.told[0].cid));
+  }
+  CHECK(std::ranges::count(world.told, true, &Told::is_http) == 3);
+}
+#endif
 
 TEST_CASE("the callback may publish: presence") {
   std::unique_ptr<Client> herald;

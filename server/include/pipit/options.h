@@ -54,6 +54,9 @@ struct ConnectionEvent {
   uint16_t port;
   std::string_view name, user;  // from the client's login; empty before
   std::string_view reason;      // for auth_failed and disconnected
+  // True for a connection that makes plain HTTP requests, including event streams. Its `transport` is
+  // "websocket", like that of a WebSocket. An upgrade ends it, and begins a WebSocket with a new `cid`.
+  bool is_http = false;
 };
 // Called on the thread that serves the client, between messages. It may use a Client. The texts are
 // valid until it returns. Several threads may call it at the same time.
