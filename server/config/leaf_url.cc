@@ -39,6 +39,7 @@ std::optional<std::string> percent_decoded(std::string_view text) {
 }  // namespace
 
 std::string LeafUrl::shown() const {
+  if (!unix_path.empty()) return (websocket ? "ws+unix://" : "unix://") + unix_path;
   const std::string_view scheme = websocket ? (secure ? "wss://" : "ws://")
                                   : secure  ? "tls://"
                                             : "nats://";
@@ -57,6 +58,24 @@ std::optional<LeafUrl> parse_proxy_url(std::string_view text) {
   url.host = address->host;
   url.port = address->port.value_or(80);
   return url.port > 0 ? std::optional(url) : std::nullopt;
+}
+
+std::optional<LeafUrl> parse_client_url(std::string_view text, int port) {
+  const size_t end = text.find("://");
+  const std::string scheme = proto::lowered(text.substr(0, end == text.npos ? 0 : end));
+  if (scheme != "unix" && scheme != "ws+unix") return parse_leaf_url(text, port);
+  text.remove_prefix(end + 3);
+  const size_t credentials_size = text.rfind('@') + 1;  // npos becomes 0
+  auto url = parse_leaf_url(
+      std::string("nats://").append(text.substr(0, credentials_size)).append("localhost"), port);
+  text.remove_prefix(credentials_size);
+  // A query or fragment has no meaning yet, and must not become a part of the path.
+  if (text.find_first_of("?#") != text.npos) return std::nullopt;
+  auto path = percent_decoded(text);
+  if (!url || !path || path->empty() || path->find('\0') != path->npos) return std::nullopt;
+  url->websocket = scheme != "unix";
+  url->unix_path = std::move(*path);
+  return url;
 }
 
 std::optional<LeafUrl> announced_url(const LeafUrl& by, std::string_view text) {

@@ -205,7 +205,11 @@ std::shared_ptr<Dialed> dial_addresses(SecureSocket& socket, web::FailedAddresse
                                        std::string_view early) {
   const std::optional<LeafUrl> proxy = parse_proxy_url(settings.proxy.url);
   const LeafUrl& next = proxy ? *proxy : url;
-  std::string fault = socket.find_host(next.host, next.port);
+  std::string fault;
+  if (next.unix_path.empty())
+    fault = socket.find_host(next.host, next.port);
+  else
+    socket.use_unix_path(next.unix_path);
   std::shared_ptr<Dialed> first;
   while (true) {
     auto dialed = std::make_shared<Dialed>();

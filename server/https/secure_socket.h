@@ -16,6 +16,7 @@ class SecureSocket {
 
   // These functions return an error text, or an empty string. timed_out(): whether the cause was the deadline.
   std::string find_host(const std::string& host, int port) { return socket_.find_host(host, port); }
+  void use_unix_path(const std::string& path) { socket_.use_unix_path(path); }
   std::string connect_to_host();
   // Makes a TLS handshake as the client. The server's certificate has to be valid for `host`.
   std::string secure(std::shared_ptr<const net::TlsContext> context, const std::string& host);

@@ -7,6 +7,7 @@
 
 #include "protocol/peer_time.h"
 #include "transport/platform/error.h"
+#include "transport/platform/unix_socket_file.h"
 
 namespace pipit::web {
 
@@ -68,7 +69,7 @@ std::string TimedSocket::receive(std::string& out) {
 // This and the following return 0, or errno.
 int TimedSocket::try_address(const net::SocketAddress& address, Clock::time_point until) {
   if (fd_ >= 0) net::close_socket(fd_);
-  fd_ = net::begin_connect(address);
+  fd_ = unix_path_.empty() ? net::begin_connect(address) : net::begin_unix_connect(unix_path_);
   if (fd_ < 0) return -fd_;
   const int fault = wait(net::Ready::to_write, until);
   return fault != 0 ? fault : -net::connect_error(fd_);

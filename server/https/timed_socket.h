@@ -1,4 +1,4 @@
-// TimedSocket: a blocking TCP connection with a deadline and cancellation. One thread.
+// TimedSocket: a blocking connection, by TCP or a Unix socket, with a deadline and cancellation. One thread.
 #pragma once
 #include <chrono>
 #include <cstddef>
@@ -21,6 +21,12 @@ class TimedSocket {
       : deadline_(deadline), cancelled_(cancelled), failed_(failed) {}
   ~TimedSocket();
   TimedSocket(const TimedSocket&) = delete;
+
+  // Call this instead of find_host(): a Unix socket is then the only address.
+  void use_unix_path(const std::string& path) {
+    unix_path_ = path;
+    addresses_.resize(1);
+  }
 
   // These functions return an error text, or an empty string. See also timed_out().
   std::string find_host(const std::string& host, int port);
@@ -51,6 +57,7 @@ class TimedSocket {
   const int cancelled_;
   FailedAddresses& failed_;
   Addresses addresses_;
+  std::string unix_path_;  // empty: TCP
   size_t tried_ = 0;
   int fd_ = -1;
   bool timed_out_ = false;

@@ -55,7 +55,7 @@ if get_option('jetstream')
   embed_stream_files += files('object_store_test.cc', 'client_updates_test.cc', 'job_queues_test.cc')
   embed_stream_files += windows ? [] : files('client_outages_test.cc', 'client_production_test.cc', 'slow_transfer_test.cc')
 endif
-embed_tests = executable('embed_tests', embed_stream_files,
+embed_tests = executable('embed_tests', embed_stream_files, windows ? [] : ['connect_unix_test.cc'],
   'client_callbacks_test.cc', 'connections_test.cc', 'client_order_test.cc', 'client_pauses_test.cc', 'client_requests_test.cc',
   'client_memory_test.cc', 'client_service_test.cc', 'client_sharing_test.cc',
   'client_test.cc', 'client_threads_test.cc', 'events_test.cc', 'handover_test.cc', 'login_callback_test.cc',

@@ -28,4 +28,7 @@ class UnixSocketFile {
   [[maybe_unused]] int owner_ = 0;  // a forked child leaves the file to its parent
 };
 
+// Like begin_connect() of socket.h, for the Unix socket at `path`. -EAGAIN: its backlog is full.
+int begin_unix_connect(const std::string& path);
+
 }  // namespace pipit::net

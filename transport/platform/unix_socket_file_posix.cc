@@ -23,6 +23,14 @@ bool nothing_listens_on(const SystemAddress& address) {
 
 }  // namespace
 
+int begin_unix_connect(const std::string& path) {
+  const auto to = SystemAddress::local(path);
+  if (!to) return -ENAMETOOLONG;
+  const int fd = open_socket(AF_UNIX, SOCK_STREAM, Blocking::no);
+  if (fd < 0 || ::connect(fd, to->get(), to->size) == 0 || errno == EINPROGRESS) return fd;
+  return close_after_failure(fd);
+}
+
 size_t UnixSocketFile::max_path_size() { return sizeof(sockaddr_un::sun_path) - 1; }
 
 Result<int> UnixSocketFile::listen(const std::string& path, uint32_t mode) {

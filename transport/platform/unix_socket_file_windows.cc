@@ -15,4 +15,6 @@ Result<int> UnixSocketFile::listen(const std::string& path, uint32_t) {
 
 void UnixSocketFile::remove() {}
 
+int begin_unix_connect(const std::string&) { return -EAFNOSUPPORT; }
+
 }  // namespace pipit::net

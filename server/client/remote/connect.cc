@@ -21,6 +21,7 @@
 #include "server/dial/key_login.h"
 #include "server/threads/callback_scope.h"
 #include "transport/platform/error.h"
+#include "transport/platform/unix_socket_file.h"
 
 namespace pipit {
 namespace {
@@ -37,19 +38,24 @@ Error left_out_part(const char* part) {
 
 Result<std::vector<LeafUrl>> parse_urls(std::string_view list, bool with_tls) {
   std::vector<LeafUrl> urls;
-  const char* const hint = list.find('@') == list.npos
-                               ? ""
-                               : ": percent-encode / ? # % and commas in a password or token";
+  std::string hint;
+  if (list.find('@') != list.npos)
+    hint = ": percent-encode / ? # % and commas in a password or token";
+  if (list.find("unix://") != list.npos)
+    hint += "; a Unix socket needs a path, in which ? # % @ and commas are percent-encoded";
   while (!list.empty()) {
     const size_t comma = std::min(list.find(','), list.size());
     const std::string_view text = proto::trimmed(list.substr(0, comma));
     list.remove_prefix(std::min(comma + 1, list.size()));
     if (text.empty()) continue;
-    std::optional<LeafUrl> url = parse_leaf_url(text, kClientPort);
+    std::optional<LeafUrl> url = parse_client_url(text, kClientPort);
     // The text may hold a password, so the error does not repeat it.
     if (!url ||
         std::ranges::any_of(url->path + url->query, [](unsigned char c) { return c <= ' '; }))
       return bad_option("URL number " + std::to_string(urls.size() + 1) + " is not valid" + hint);
+    if (const size_t most = net::UnixSocketFile::max_path_size(); url->unix_path.size() > most)
+      return bad_option("the path of a Unix socket may have at most " + std::to_string(most) +
+                        " bytes");
     with_tls = with_tls || url->secure;
     if (url->websocket && !PIPIT_WEBSOCKET) return left_out_part("WebSocket");
     urls.push_back(std::move(*url));

@@ -1,5 +1,6 @@
 #include "server/client/remote/server_connection.h"
 
+#include <algorithm>
 #include <array>
 #include <string>
 #include <utility>
@@ -134,7 +135,8 @@ void ServerConnection::check_life(int max_pings_out) {
 }
 
 uint64_t ServerConnection::take_bulk_bytes() {
-  const uint64_t delivered = bytes_delivered(), before = std::exchange(bulk_delivered_, delivered);
+  const uint64_t delivered = std::max(bytes_delivered(), bulk_delivered_);
+  const uint64_t before = std::exchange(bulk_delivered_, delivered);
   const bool has_backlog = delivered != written_ || out_.size() > 0;
   return std::exchange(bulk_read_, 0) + (has_backlog ? delivered - before : 0);
 }

@@ -1,6 +1,7 @@
 // ServerConnection: one connection of a client to a server, from its login to its end. It parses what arrives, sends
 // a WireText, and counts PINGs and PONGs. Home thread only.
 #pragma once
+#include <algorithm>
 #include <cstddef>
 #include <cstdint>
 #include <memory>
@@ -58,7 +59,8 @@ class ServerConnection final : private net::StreamHandler {
   uint64_t take_bulk_bytes();
   // Grows as the server's TCP stack acknowledges bytes.
   uint64_t bytes_delivered() const {
-    return written_ - stream_->held_bytes() - stream_->unsent_bytes();
+    // A Unix socket counts its own overhead as unsent, so the result can also shrink.
+    return written_ - std::min<uint64_t>(written_, stream_->held_bytes() + stream_->unsent_bytes());
   }
 
  private:

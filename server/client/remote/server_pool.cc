@@ -14,7 +14,7 @@ constexpr size_t kMostServers = 1024;
 constexpr int kDoublings = 4;
 
 bool is_same_server(const LeafUrl& a, const LeafUrl& b) {
-  return a.host == b.host && a.port == b.port;
+  return a.host == b.host && a.port == b.port && a.unix_path == b.unix_path;
 }
 
 }  // namespace
@@ -49,6 +49,8 @@ void ServerPool::on_connected(bool with_tls) {
 
 void ServerPool::on_announced(const std::vector<std::string>& addresses) {
   if (options_.ignore_discovered_servers || addresses.empty()) return;
+  // Credentials for a Unix socket must not reach the network, and a port may have other logins.
+  if (!current().unix_path.empty()) return;
   const auto announced = [](const Known& server) { return server.announced; };
   servers_.erase(std::remove_if(servers_.begin() + 1, servers_.end(), announced), servers_.end());
   for (const std::string& address : addresses) {

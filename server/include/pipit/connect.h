@@ -108,6 +108,10 @@ namespace over_socket {
 
 // [any thread, not in a callback] Connects to one of `urls`, and waits until it has logged in. Commas
 // separate the URLs: nats://host[:4222], tcp://, tls://, ws://host[:80][/path], wss://, or host[:port] alone.
+// unix://[user:password@]PATH is a Unix socket, such as unix:///run/nats.sock; ws+unix:// speaks WebSocket
+// on one. Percent-encode ? # % @ and commas in PATH. With TLS, the certificate has to name "localhost".
+// The client ignores the addresses that a server announces over a Unix socket.
+// Unix sockets are not supported on Windows.
 // Errc::invalid_argument: a URL or option is not valid, or its file cannot be used. not_built: it needs
 // TLS, WebSocket or nkeys. denied: the login was refused. exhausted: the server is full. io, timeout: no
 // server was reached.
