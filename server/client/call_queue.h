@@ -85,6 +85,7 @@ struct SubscriptionState : std::enable_shared_from_this<SubscriptionState> {
   net::SlabRef
       request_token;          // reactor only; each retained request of a SyncSubscription shares it
   bool is_remnant = false;    // replaces a closed subscription, to keep its Own::on_closed
+  bool is_posted = false;     // no server knows it: see ClientLink::post_callback()
   bool drain_asked = false;   // under the link's mutex
   bool of_handler = false;    // as in RequestOrder; set before the reactor gets it
   bool has_priority = false;  // see PriorityScope; only the reactor may clear it later

@@ -21,6 +21,7 @@ std::shared_ptr<SubscriptionState> state_of(const std::shared_ptr<ClientLink>& l
 }
 
 constexpr const char* kPublish = "Client::publish";
+constexpr const char* kTryPublish = "Client::try_publish";
 constexpr const char* kRequest = "Client::request";
 
 }  // namespace
@@ -114,6 +115,27 @@ Result<void> Client::publish(std::string_view subject, const Headers& headers,
   const Outgoing out{
       .subject = subject, .reply = reply, .headers = headers.block(), .bytes = payload};
   return link_->publish(out, kPublish);
+}
+
+Result<void> Client::try_publish(std::string_view subject, const Headers& headers,
+                                 Payload&& payload, std::string_view reply) noexcept {
+  const Outgoing out{.subject = subject,
+                     .reply = reply,
+                     .headers = headers.block(),
+                     .bytes = payload.view(),
+                     .owned = &payload};
+  return link_->publish(out, kTryPublish, ClientLink::kNoWait);
+}
+Result<void> Client::try_publish(std::string_view subject, const Headers& headers,
+                                 std::string_view payload, std::string_view reply) noexcept {
+  const Outgoing out{
+      .subject = subject, .reply = reply, .headers = headers.block(), .bytes = payload};
+  return link_->publish(out, kTryPublish, ClientLink::kNoWait);
+}
+
+Result<void> Client::post(Callback<void()> function) noexcept {
+  const auto link = link_;  // the function may destroy this Client before the call returns
+  return link->post_callback(std::move(function));
 }
 
 Result<void> Client::request(std::string_view subject, std::string_view payload,

@@ -165,7 +165,12 @@ void ClientHome::make_changes() {
 void ClientHome::run_command(Command& command) {
   Command::Other* const other = command.other.get();
   if (other == nullptr) return send_command(command);
-  if (other->subscribe != nullptr) return subscribe(other->subscribe);
+  if (const auto& state = other->subscribe; state != nullptr) {
+    if (!state->is_posted) return subscribe(state);
+    state->self = state;
+    push(inbox_, *state, {}, false, {});
+    return make_due();
+  }
   if (other->fence != nullptr) return add_fence(std::move(other->fence), 0, false);
   if (other->api_request != 0) return send_to_api(command, other->api_request);
   RequestOrder& order = *other->request;

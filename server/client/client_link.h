@@ -71,7 +71,7 @@ class ClientLink : public std::enable_shared_from_this<ClientLink> {
 
   // How long a call waits for room at most. A reactor that takes nothing for so long waits for this very thread,
   // or hangs.
-  static constexpr std::chrono::milliseconds kRoomPatience{5000};
+  static constexpr std::chrono::milliseconds kRoomPatience{5000}, kNoWait{0};
 
   // [any thread] The calls of Client; `where` is the name of the call for errors. If the queue is full, a
   // call waits for room, for at most kRoomPatience and its own timeout, unless this thread must not wait.
@@ -103,6 +103,8 @@ class ClientLink : public std::enable_shared_from_this<ClientLink> {
   // Calls `then` at home, soon and not inside this call; with Errc::closed if the server stops first.
   Result<void> post(OnResult<void>::Function then, const char* where,
                     std::chrono::milliseconds patience = kRoomPatience);
+  // Client::post(). Unlike post(), it keeps the order of the calls, and limits how many wait.
+  Result<void> post_callback(std::function<void()> function);
   void close();
   // Whether this thread is the client's home.
   bool here() const { return doorbell_->here(); }
@@ -283,6 +285,7 @@ class ClientLink : public std::enable_shared_from_this<ClientLink> {
   std::atomic<proto::CloseReason> why_closed_{proto::CloseReason::client_closed};
   std::atomic<int64_t> subscriptions_{0};
   std::atomic<uint64_t> next_request_{1}, progress_{0};
+  std::atomic<size_t> posted_bytes_{0};  // for the functions of post_callback() that have not begun
 
   CallQueue calls_;
   // CallQueue::taken_bytes() when a thread last waited for room without success. While this does not change,

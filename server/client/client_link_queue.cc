@@ -61,12 +61,39 @@ Result<void> ClientLink::send_other(std::unique_ptr<Command::Other> other, size_
   return {};
 }
 
+// The function becomes the callback of a subscription that gets one empty message. So the inbox orders it, and flush(),
+// drain() and close() treat it like any other callback.
+Result<void> ClientLink::post_callback(std::function<void()> function) {
+  constexpr const char* kWhere = "Client::post";
+  constexpr size_t kCostBytes = 1024;  // of its state, its entry in the inbox, and small captures
+  if (!function) return Error{Errc::invalid_argument, 0, kWhere, "the callback is null"};
+  if (closed()) return closed_error(kWhere);
+  auto other = std::make_unique<Command::Other>();
+  other->subscribe = std::make_shared<SubscriptionState>(
+      "", "",
+      [this, call = std::move(function)](const MessageView&) {
+        posted_bytes_.fetch_sub(kCostBytes, std::memory_order_relaxed);
+        call();
+      },
+      SubscriptionState::Own());
+  other->subscribe->is_posted = true;
+  other->subscribe->on_message.register_in(callbacks_);
+  const bool has_room =
+      posted_bytes_.fetch_add(kCostBytes, std::memory_order_relaxed) < limits_->max_pending;
+  auto sent = has_room ? send_other(std::move(other), sizeof(SubscriptionState), kNoWait, kWhere)
+                       : Error{Errc::slow_consumer, 0, kWhere,
+                               "too many functions wait for the client's thread: try again later"};
+  if (!sent.ok()) posted_bytes_.fetch_sub(kCostBytes, std::memory_order_relaxed);
+  return sent;
+}
+
 Result<void> ClientLink::wait_for_room(CallQueue::Put refused, size_t size,
                                        std::chrono::milliseconds timeout,
                                        std::optional<Clock::time_point>& deadline,
                                        const char* where) {
   if (refused == CallQueue::Put::over || cannot_answer()) return closed_error(where);
-  if (!may_wait_for_room() || calls_.taken_bytes() == stuck_at_.load(std::memory_order_relaxed))
+  if (timeout <= kNoWait || !may_wait_for_room() ||
+      calls_.taken_bytes() == stuck_at_.load(std::memory_order_relaxed))
     return busy_error(where);
   if (!deadline) deadline = Clock::now() + std::min(bounded(timeout), kRoomPatience);
   if (room_by(*deadline, [&] { return calls_.has_room(size); })) return {};
@@ -81,8 +108,9 @@ Result<void> ClientLink::wait_for_socket(size_t size, std::chrono::milliseconds 
   // Requests that are still in the CallQueue count, too.
   const auto has_room = [&] { return remote_->has_room(size, may_wait, calls_.bytes()); };
   if (has_room()) return {};
-  const bool woken = may_wait && room_by(Clock::now() + std::min(bounded(timeout), kRoomPatience),
-                                         [&] { return has_room() || !remote_->is_connected(); });
+  const bool woken = may_wait && timeout > kNoWait &&
+                     room_by(Clock::now() + std::min(bounded(timeout), kRoomPatience),
+                             [&] { return has_room() || !remote_->is_connected(); });
   if (closed()) return closed_error(where);
   // Other threads may have taken the room since. They must not make this call fail.
   if (remote_->has_room(size, may_wait && !woken, calls_.bytes())) return {};

@@ -15,10 +15,11 @@
 //            If it is full, a call waits for room, for 5 seconds at most and no longer than its own
 //            timeout, and then returns Errc::slow_consumer. Before
 //            Server::start(), in a callback of any server, and on a thread that runs a server, calls
-//            do not wait and return this error at once.
+//            do not wait and return this error at once. try_publish() and post() never wait.
 // Receivers. A callback can publish up to max_pending bytes to another reactor that cannot keep up. Publishers
 //            pause while more than three quarters of max_pending wait for a connection that still reads. Only
-//            a large burst waits for a connection that has stopped reading, for up to a second.
+//            a large burst waits for a connection that has stopped reading, for up to a second. A pause
+//            delays all subscribers, so the log names a receiver that has paused this client for a second.
 // Bursts.    Publishers pause while three quarters of max_pending wait for the callbacks of this client
 //            (less under a memory_limit), and intermittently from a quarter of that amount. If the
 //            callbacks of a full client exceed 50 us a message and 4 ns a byte by 250 ms in total, it is
@@ -184,6 +185,31 @@ class PIPIT_API Client {
   PIPIT_ABI_TAG Result<void> publish(std::string_view subject, const Headers& headers,
                                      std::string_view payload,
                                      std::string_view reply = {}) noexcept;
+  // publish() for a thread that must not wait, with the same queue, order, limits and pauses. Where
+  // publish() would wait for room, it returns Errc::slow_consumer at once: nothing was published, and
+  // the payload still belongs to the caller. It may allocate memory, and briefly locks a mutex.
+  PIPIT_ABI_TAG Result<void> try_publish(std::string_view subject, const Headers& headers,
+                                         Payload&& payload, std::string_view reply = {}) noexcept;
+  PIPIT_ABI_TAG Result<void> try_publish(std::string_view subject, const Headers& headers,
+                                         std::string_view payload,
+                                         std::string_view reply = {}) noexcept;
+  PIPIT_ABI_TAG Result<void> try_publish(std::string_view subject, Payload&& payload,
+                                         std::string_view reply = {}) noexcept {
+    return try_publish(subject, Headers(), std::move(payload), reply);
+  }
+  PIPIT_ABI_TAG Result<void> try_publish(std::string_view subject, std::string_view payload,
+                                         std::string_view reply = {}) noexcept {
+    return try_publish(subject, Headers(), payload, reply);
+  }
+
+  // [any] Calls `function` once on the home thread, as a callback of this client, and never inside this
+  // call. It is queued like a publish, so it runs after this thread's earlier calls, and a pause of the
+  // client delays it. It does not wait for the server or for a reconnect. flush() and drain() wait for it.
+  // post() never waits. Errc::slow_consumer: the queue is full, or the functions that have not run yet
+  // take max_pending bytes, at 1 KiB each. After an error, or if the client closes or the server stops
+  // first, `function` is destroyed without being called. To try again after an error, keep a Callback and
+  // pass a copy of it: copies share a function that can only be moved.
+  PIPIT_ABI_TAG Result<void> post(Callback<void()> function) noexcept;
 
   // Sends a request. `on_reply` is called once, on the home thread, unless this Client is closed
   // first. If the call itself returns an error, `on_reply` is not called.
