@@ -427,10 +427,10 @@ void Delivery::dispatch(MailItem& item) {
       if (item.request.end(taken)) found_nobody(parcel);
       // It may have gone on to another reactor that is congested: what waits for it is bounded by
       // holding back who sends.
-      if (reactor_.mailbox().congested()) hold_back(item.origin, Delivered::behind);
+      if (reactor_.mailbox().congested()) hold_back(item.origin, Delivered::behind, {});
       return;
     case MailItem::Kind::stall:
-      return hold_back(item.origin, static_cast<Delivered>(item.tries));
+      return hold_back(item.origin, static_cast<Delivered>(item.tries), item.receiver());
     case MailItem::Kind::nobody:
       return found_nobody(parcel);
     case MailItem::Kind::interest:
@@ -523,19 +523,21 @@ bool Delivery::taken_with(Endpoint& target, Delivered result, const Origin& orig
   if (result == Delivered::link_full)
     target.pause_publisher(origin);
   else
-    hold_back(origin, result);
+    hold_back(origin, result, target.origin());
   return true;
 }
 
-void Delivery::hold_back(const Origin& origin, Delivered why) {
+void Delivery::hold_back(const Origin& origin, Delivered why, const Origin& receiver) {
   if (origin.reactor == reactor_.index()) {
     if (Endpoint* publisher = reactor_.find(origin))
-      why == Delivered::flooding ? publisher->pauses().wait_for_disk() : publisher->stall(why);
+      why == Delivered::flooding ? publisher->pauses().wait_for_disk()
+                                 : publisher->stall(why, receiver);
     return;
   }
   MailItem item;
   item.kind = MailItem::Kind::stall;
   item.tries = static_cast<uint32_t>(why);
+  item.set_receiver(receiver);
   item.origin = origin;
   reactor_.mailbox().send(origin.reactor, std::move(item));
 }

@@ -271,7 +271,7 @@ class Delivery {
   // Holds the publisher back if the subscriber is behind. True: the subscriber has the
   // message.
   bool taken_with(Endpoint& target, Delivered result, const Origin& origin);
-  void hold_back(const Origin& origin, Delivered why);
+  void hold_back(const Origin& origin, Delivered why, const Origin& receiver);
   void found_nobody(const Parcel& parcel);
   void answer_no_responders(Endpoint& publisher, const proto::Message& request);
   Origin origin_of(const Endpoint* publisher) const;

@@ -166,8 +166,9 @@ class Endpoint : private Pauses::Reader {
   virtual MessageCount pending_messages() const { return {}; }
   // Whether it takes a message of this size without falling behind. If not, SubscriptionService::on_room() follows.
   virtual bool has_room(size_t bytes);
-  // A subscriber of what this endpoint publishes is far behind: it pauses for a moment.
-  virtual void stall(Delivered) { pauses_.stall(); }
+  // A subscriber of what this endpoint publishes is far behind: it pauses for a moment. The Origin names that
+  // subscriber; its cid is 0 if a congested reactor is the cause.
+  virtual void stall(Delivered, const Origin&) { pauses_.stall(); }
   // Of a client whose deliver() has said link_full: calls wait_for_link() of the publisher, and later link_has_room().
   virtual void pause_publisher(const Origin&) {}
   // Pauses until link_has_room() of the same link. May be called inside a delivery, unlike the latter.

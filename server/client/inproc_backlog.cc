@@ -88,6 +88,7 @@ void InprocClient::check_backlog() {
 }
 
 void InprocClient::wait_for_link(const Origin& receiver) {
+  pause_watch_.begin_wait(receiver);
   if ((receiver.cid & kOfLink) != 0) return Endpoint::wait_for_link(receiver);
   ++reactor_.counters().stalled_clients;
   ++full_inboxes_;
@@ -97,6 +98,7 @@ void InprocClient::wait_for_link(const Origin& receiver) {
 }
 
 void InprocClient::link_has_room(const Origin& receiver) {
+  pause_watch_.end_wait(receiver);
   if ((receiver.cid & kOfLink) != 0) return Endpoint::link_has_room(receiver);
   ahead_ = 0;
   if (const auto found =

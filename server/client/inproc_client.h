@@ -16,6 +16,7 @@
 #include "server/client/callback_slice.h"
 #include "server/client/client_home.h"
 #include "server/client/log_throttle.h"
+#include "server/client/pause_watch.h"
 #include "server/client/priority_subscriptions.h"
 
 namespace pipit {
@@ -78,7 +79,7 @@ class InprocClient final : public Endpoint, public ClientHome {
                     const net::SlabRef& slab, uint64_t origin_cid) override;
   // has_room() for a history subscription. Only the history messages in its own inbox count.
   bool has_room_for_history(const router::SubRef& ref, size_t bytes);
-  void stall(Delivered why) override;
+  void stall(Delivered why, const Origin& receiver) override;
   void wait_for_link(const Origin& receiver) override;
   void link_has_room(const Origin& receiver) override;
   bool send_no_responders(const router::SubRef& ref, const proto::Message& message) override;
@@ -225,6 +226,7 @@ class InprocClient final : public Endpoint, public ClientHome {
   bool catching_up_ = false;
   bool behind_ = false;  // it has run out of time, and the inbox has not been empty since
   uint64_t next_sid_ = 1;
+  PauseWatch pause_watch_{*this, link_->is_of_program};
 };
 
 }  // namespace pipit

@@ -101,7 +101,7 @@ void InprocClient::close_after_calls() {
 // buffer is free. For a connection that still reads, the calls that are queued together share one
 // pause. If its buffer is nearly full, the client pauses after each message, because a burst might
 // overflow it.
-void InprocClient::stall(Delivered why) {
+void InprocClient::stall(Delivered why, const Origin& receiver) {
   if (pauses().has(Pause::stall) || (why == Delivered::behind && pass_ > 0)) return;
   const uint8_t in_vain = why == Delivered::stopped ? pauses().stalls_taken() : 0;
   if (why == Delivered::stopped && (!has_burst(*link_) || in_vain == kVainPauses)) return;
@@ -110,12 +110,14 @@ void InprocClient::stall(Delivered why) {
     stall_end_ = InprocClients::of(reactor_).overrun_callbacks() + InprocClients::kCallbacksInRow;
   pauses().allow_stalls();
   pauses().stall();
+  if (pauses().has(Pause::stall)) pause_watch_.begin_stall(receiver);
   pauses().allow_stalls(why == Delivered::stopped ? static_cast<uint8_t>(in_vain + 1) : 0);
 }
 
 // Runs the calls that the pause has held back. The rest of the turn publishes their mail and runs
 // the callbacks.
 void InprocClient::on_resumed() {
+  pause_watch_.end_stall();
   ahead_ = 0;
   pass_ = has_burst(*link_) ? 0 : link_->calls().bytes();
   if (run_commands()) make_due();

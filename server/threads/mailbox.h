@@ -93,6 +93,17 @@ struct MailItem {
     if (borrows_match) match.detach();
   }
 
+  // stall: the subscriber that is behind. It uses the fields of other kinds, so that items do not grow.
+  void set_receiver(const Origin& to) {
+    group = static_cast<uint32_t>(to.cid >> 32U);
+    member = static_cast<uint32_t>(to.cid);
+    slice = to.slot;
+    message.header_size = to.reactor;
+  }
+  Origin receiver() const {
+    return {uint64_t{group} << 32U | member, slice, static_cast<uint16_t>(message.header_size)};
+  }
+
   proto::Message message;  // views into `slab`
   net::SlabRef slab;       // of the message
   router::MatchRef match;  // plain, run, queue
