@@ -105,13 +105,15 @@ class Clients {
   }
 
   // Both pull from a new durable consumer, up to 256 messages ahead, and acknowledge each.
+  template <bool kBatchAcks>
   void consume_by_pipit(int count) {
     const std::string name = new_consumer();
     std::promise<void> all;
-    const auto consuming = must(js_.consume("S", name, [&](const pipit::MessageView& message) {
-      must(js_.ack(message));
-      if (--count == 0) all.set_value();
-    }));
+    const auto consuming = must(
+        js_.consume("S", name, {.batch_acks = kBatchAcks}, [&](const pipit::MessageView& message) {
+          must(js_.ack(message));
+          if (--count == 0) all.set_value();
+        }));
     require(all.get_future().wait_for(kPatience) == std::future_status::ready,
             "messages are missing");
     must(pipit_->flush(kPatience));
@@ -261,7 +263,9 @@ int main(int argc, char** argv) {
     compare(clients, "request, one at a time", scaled(kRequests),
             {&Clients::request_by_pipit, &Clients::request_by_nats});
     compare(clients, "consume and acknowledge", scaled(kStored),
-            {&Clients::consume_by_pipit, &Clients::consume_by_nats});
+            {&Clients::consume_by_pipit<false>, &Clients::consume_by_nats});
+    compare(clients, "consume and acknowledge, with batch_acks", scaled(kStored),
+            {&Clients::consume_by_pipit<true>, &Clients::consume_by_nats});
   }
   measure_distance(port, kKeys, kObjectBytes);
   ::close(sockets[0]);

@@ -59,6 +59,8 @@ class ClientHome {
   virtual void report_failure(const Error& error) = 0;
   // As ClientLink::send_now().
   virtual void send_now() {}
+  // An acknowledgement waits for the end of this slice of callbacks.
+  virtual void send_after_slice() {}
   // As ClientLink::bulk_bytes().
   virtual uint64_t bulk_bytes() = 0;
 

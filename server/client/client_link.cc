@@ -218,6 +218,10 @@ void ClientLink::send_now() {
   if (here() && client != nullptr) client->send_now();
 }
 
+void ClientLink::send_ack() {
+  if (here() && client != nullptr) batches_acks ? client->send_after_slice() : client->send_now();
+}
+
 Result<std::shared_ptr<SubscriptionState>> ClientLink::subscribe(
     std::string_view subject, std::string_view queue, Client::OnMessage on_message,
     SubscriptionState::Own own, std::chrono::milliseconds patience) {

@@ -171,6 +171,8 @@ class ClientLink : public std::enable_shared_from_this<ClientLink> {
   void open() { call_home(); }
   // [any thread] On the home of a client over a socket: writes what was published, although a callback runs.
   void send_now();
+  // [any thread] Does the same for an acknowledgement, unless `batches_acks` is set.
+  void send_ack();
 
   // False for the server's own clients, which have no Client object.
   std::atomic<bool> is_of_program{false};
@@ -202,6 +204,7 @@ class ClientLink : public std::enable_shared_from_this<ClientLink> {
   OpenTransfers transfers;
   // The callback that runs is a handler of messages, or belongs to a call that one has begun.
   bool in_handler = false;
+  bool batches_acks = false;  // the callback that runs has ConsumeOptions::batch_acks
   // While a subscription is busy with messages that its callback has passed on, its drain does not end.
   void set_busy(SubscriptionState& state, bool busy);
   // Something may be there to do; asked before it is looked for.

@@ -25,7 +25,7 @@ namespace pipit {
 namespace {
 
 constexpr const char* kFetch = "JetStream::fetch";
-constexpr std::string_view kInProgress = "+WPI";
+constexpr std::string_view kInProgress = "+WPI", kAckWord = "+ACK";
 
 // How long a call waits for an answer that is due before it asks whether the consumer exists. `patience`: how long it
 // waits for that answer altogether.
@@ -305,8 +305,17 @@ Result<void> answer_delivery(ClientLink& link, const MessageView& message, std::
   const Outgoing out{.subject = message.reply, .bytes = word};
   const auto publish = [&] { return link.publish(out, where); };
   PIPIT_TRY(word == kInProgress ? publish() : send_answer(link, message.reply, publish));
-  link.send_now();  // the callback may go on for longer than ack_wait
+  // The callback may go on for longer than ack_wait.
+  word == kAckWord ? link.send_ack() : link.send_now();
   return {};
+}
+
+Client::OnMessage batching_acks(ClientLink& link, Client::OnMessage on_message) {
+  return [&link, call = std::move(on_message)](const MessageView& message) {
+    link.batches_acks = true;
+    call(message);
+    link.batches_acks = false;
+  };
 }
 
 }  // namespace
@@ -370,13 +379,15 @@ Result<Subscription> JetStream::consume(
   order.stream = stream;
   order.consumer = consumer;
   order.on_message = Client::OnMessage(std::move(on_message));
+  if (options.batch_acks && order.on_message && link_->is_remote())
+    order.on_message = batching_acks(*link_, std::move(order.on_message));
   order.on_end = std::move(options.on_end);
   order.most = options.max_messages;
   return Consumption::begin(link_, std::move(order), timeout_, kWhere);
 }
 
 Result<void> JetStream::ack(const MessageView& message) const noexcept {
-  return answer_delivery(*link_, message, "+ACK", "JetStream::ack");
+  return answer_delivery(*link_, message, kAckWord, "JetStream::ack");
 }
 
 Result<void> JetStream::ack_and_wait(const MessageView& message,
@@ -406,7 +417,7 @@ Result<void> JetStream::ack_and_wait(const MessageView& message,
     settle(*then, error.code == Errc::no_responders ? consumer_is_gone(kWhere) : error);
   };
   PIPIT_TRY(send_answer(*link, message.reply, [&] {
-    return link->request({.subject = message.reply, .bytes = "+ACK"}, timeout, on_reply, kWhere);
+    return link->request({.subject = message.reply, .bytes = kAckWord}, timeout, on_reply, kWhere);
   }));
   link->send_now();
   if (!check) return {};

@@ -57,6 +57,7 @@ class RemoteClient final : public ClientHome, private ServerConnection::Events {
   Result<void> flush_at_home(const char* where) override;
   void close_at_home() override {}  // turn() notices that the link is closed
   void send_now() override;
+  void send_after_slice() override { has_batched_acks_ = true; }
   uint64_t bulk_bytes() override;
   void report_failure(const Error& error) override { report_error(error); }
 
@@ -170,6 +171,7 @@ class RemoteClient final : public ClientHome, private ServerConnection::Events {
   bool has_published_ = false;                        // since that PING
   bool is_slow_ = false;  // messages were dropped, and the inbox has not been empty since
   bool has_left_callbacks_ = false;  // the last turn could not run all that were queued
+  bool has_batched_acks_ = false;    // in this slice of callbacks
   bool has_received_ = false;        // a message, since the last turn
   int64_t reads_until_ns_ = 0;       // see reads_ahead()
   uint64_t bulk_bytes_ = 0;

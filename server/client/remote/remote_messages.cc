@@ -108,12 +108,15 @@ void RemoteClient::run_callbacks() {
     send();
     if (reads_ahead()) return;
   }
+  has_batched_acks_ = false;
   for (uint64_t ran = 1; !inbox_.empty() && !link_->closed(); ++ran) {
     run_earlier_priority();
     run_callback(inbox_.front());
     pop(inbox_);
-    // Slow callbacks are noticed early, and quick ones do not pay for the clock.
-    if (inbox_.empty() || (ran > 4 && ran % kCallbacksPerClock != 0)) continue;
+    // Slow callbacks are noticed early, and quick ones do not pay for the clock. Batched
+    // acknowledgements must not wait for a second slow callback.
+    if (inbox_.empty() || (ran > 4 && ran % kCallbacksPerClock != 0 && !has_batched_acks_))
+      continue;
     const int64_t ended_ns = net::Loop::now_ns();
     if (ended_ns - now_ns_ <= kCallbacksNs) continue;
     if (ran < kFewCallbacks) reads_until_ns_ = ended_ns + kCallbacksNs;

@@ -223,6 +223,13 @@ struct ConsumeOptions {
   size_t max_messages = 0;
   // Called with the reason if no more messages will come; see consume().
   std::function<void(const Error&)> on_end = {};
+  // Saves CPU time over a socket: ack() in `on_message` does not write. The acknowledgement leaves with
+  // the write that ends the client's current slice of callbacks, after 2 ms or when none is queued.
+  // Other answers, such as in_progress(), are written at once, with the acknowledgements before them.
+  // The cost: a slow callback of this client delays the acknowledgements of its slice until it returns.
+  // If that exceeds ack_wait, or the process crashes, their messages are delivered again.
+  // It has no effect on an in-process client.
+  bool batch_acks = false;
 };
 
 struct WorkOptions {
@@ -391,6 +398,7 @@ class PIPIT_API JetStream {
                             OnResult<Subscription> on_begun) const noexcept;
 
   // In a callback of a client over a socket, the next six calls write to the socket before they return.
+  // ConsumeOptions::batch_acks exempts ack().
   // Acknowledges a message that a consumer delivered. Returns before the acknowledgement is on the
   // disk, so after a power cut the message may be delivered again.
   Result<void> ack(const MessageView& message) const noexcept;
