@@ -1,5 +1,7 @@
 // The client's half of pipit/pipit.h.
 #include <chrono>
+#include <cstdint>
+#include <utility>
 
 #include "protocol/header_lines.h"
 #include "server/c_api/c_api.h"
@@ -70,6 +72,32 @@ int connect_as(const char* where, pipit_server* handle, pipit_str account,
   return 0;
 }
 
+Payload payload_of(const pipit_msg* msg, pipit_release release, void* ctx) {
+  const std::string_view bytes = msg == nullptr ? std::string_view() : view(msg->payload);
+  return Payload::adopt(bytes.data(), bytes.size(), release, ctx);
+}
+
+enum class WhenFull : uint8_t { wait, fail };
+
+// `owned` holds the payload of `msg`; null: the payload is copied.
+int publish_msg(const char* where, const Pinned<pipit_client>& client, const pipit_msg* msg,
+                Payload* owned, WhenFull when_full, pipit_error* err) {
+  if (client == nullptr) return invalid(err, where, client.fault());
+  if (msg == nullptr) return invalid(err, where, "the message is null");
+  if (broken(*msg)) return invalid(err, where, kBroken);
+  auto headers = Headers::parse(view(msg->headers));
+  if (!headers.ok()) return fail(err, where, headers.error());
+  const std::string_view subject = view(msg->subject), reply = view(msg->reply);
+  Client& sender = *client->client;
+  const auto send = [&](auto&& bytes) {
+    using Bytes = decltype(bytes);
+    return when_full == WhenFull::wait
+               ? sender.publish(subject, headers.value(), std::forward<Bytes>(bytes), reply)
+               : sender.try_publish(subject, headers.value(), std::forward<Bytes>(bytes), reply);
+  };
+  return answer(err, where, owned != nullptr ? send(std::move(*owned)) : send(view(msg->payload)));
+}
+
 }  // namespace
 
 int pipit_connect(pipit_server* server, const pipit_client_options* options, pipit_client** out,
@@ -123,21 +151,35 @@ int pipit_publish(pipit_client* handle, pipit_str subject, pipit_str reply, pipi
 int pipit_publish_msg(pipit_client* handle, const pipit_msg* msg, pipit_release release, void* ctx,
                       pipit_error* err) {
   const Pinned client(handle);
-  const bool owned = release != nullptr;
-  const bool usable = msg != nullptr && !broken(*msg);
   // Destroyed with what is still in it: so it is released once, whatever comes of this.
-  Payload payload = Payload::adopt(usable ? msg->payload.data : nullptr,
-                                   usable ? msg->payload.len : 0, release, ctx);
-  if (client == nullptr) return invalid(err, __func__, client.fault());
-  if (msg == nullptr) return invalid(err, __func__, "the message is null");
-  if (!usable) return invalid(err, __func__, kBroken);
-  auto headers = Headers::parse(view(msg->headers));
-  if (!headers.ok()) return fail(err, __func__, headers.error());
-  const std::string_view subject = view(msg->subject), reply = view(msg->reply);
+  Payload payload = payload_of(msg, release, ctx);
+  return publish_msg(__func__, client, msg, release != nullptr ? &payload : nullptr, WhenFull::wait,
+                     err);
+}
+
+int pipit_try_publish(pipit_client* handle, pipit_str subject, pipit_str reply, pipit_str payload,
+                      pipit_error* err) {
+  const pipit_msg msg{subject, reply, {}, payload, nullptr};
+  return publish_msg(__func__, Pinned(handle), &msg, nullptr, WhenFull::fail, err);
+}
+
+int pipit_try_publish_msg(pipit_client* handle, const pipit_msg* msg, pipit_release release,
+                          void* ctx, pipit_error* err) {
+  Payload payload = payload_of(msg, release, ctx);
+  const int code = publish_msg(__func__, Pinned(handle), msg,
+                               release != nullptr ? &payload : nullptr, WhenFull::fail, err);
+  if (code != 0) payload.detach();
+  return code;
+}
+
+int pipit_client_post(pipit_client* handle, pipit_on_done function, void* ctx,
+                      pipit_release release, pipit_error* err) {
+  const Pinned client(handle);
+  const Context context(ctx, release);
+  if (const char* fault = fault_of(client, function != nullptr, {}))
+    return invalid(err, __func__, fault);
   return answer(err, __func__,
-                owned
-                    ? client->client->publish(subject, headers.value(), std::move(payload), reply)
-                    : client->client->publish(subject, headers.value(), view(msg->payload), reply));
+                client->client->post([function, context] { function(context.get()); }));
 }
 
 int pipit_respond(pipit_client* handle, const pipit_msg* msg, pipit_str payload, pipit_error* err) {

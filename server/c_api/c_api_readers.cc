@@ -1,4 +1,4 @@
-// The workers and ordered readers of pipit/pipit_jetstream.h.
+// The calls of pipit/pipit_jetstream.h that read messages and take pipit_options.
 #include <chrono>
 #include <cstdint>
 #include <string>
@@ -37,6 +37,29 @@ int give_subscription(pipit_error* err, const char* call, Result<Subscription> s
 }
 
 }  // namespace
+
+int pipit_consumer_consume_with_options(pipit_client* handle, pipit_str stream, pipit_str name,
+                                        const pipit_options* options, pipit_on_msg on_msg,
+                                        void* ctx, pipit_release release, pipit_sub** out,
+                                        pipit_error* err) {
+  const Pinned client(handle);
+  const Context context(ctx, release);
+  if (out == nullptr) return invalid(err, __func__, kNullOut);
+  *out = nullptr;
+  if (const char* fault = fault_of(client, on_msg != nullptr, {stream, name}))
+    return invalid(err, __func__, fault);
+  OptionReader reader(options);
+  ConsumeOptions wanted;
+  reader.read("max_messages", wanted.max_messages);
+  reader.read("batch_acks", wanted.batch_acks);
+  wanted.on_end = reader.read_error_callback("on_end", __func__);
+  if (const int code = answer(err, __func__, reader.finish("a consumer's subscription")))
+    return code;
+  return give_subscription(err, __func__,
+                           streams_of(client).consume(view(stream), view(name), std::move(wanted),
+                                                      message_callback(on_msg, context)),
+                           out);
+}
 
 int pipit_consumer_work(pipit_client* handle, pipit_str stream, pipit_str name,
                         const pipit_options* options, pipit_on_msg on_job, void* ctx,

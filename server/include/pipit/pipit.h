@@ -17,7 +17,8 @@
  *            over.
  * Contexts.  Each `ctx` parameter comes with a `release` callback, which may be null. Pipit calls
  *            it exactly once, when it no longer needs `ctx`: before the call returns if the call
- *            fails, otherwise later, and perhaps on another thread.
+ *            fails, otherwise later, and perhaps on another thread. The one exception is a failed
+ *            pipit_try_publish_msg(), which does not call it.
  *            When pipit_sub_close() or pipit_client_close() has waited, its contexts are released.
  *            The `release` of a client's callback may close or free handles, except servers. It must
  *            make no other call. The `release` of a payload or of a server's callback must not call

@@ -468,6 +468,18 @@ PIPIT_API int pipit_publish(pipit_client* client, pipit_str subject, pipit_str r
  * it has to stay unchanged until release(ctx) is called, which also happens after an error. */
 PIPIT_API int pipit_publish_msg(pipit_client* client, const pipit_msg* msg, pipit_release release,
                                 void* ctx, pipit_error* err);
+/* [any] Client::try_publish(): these two return PIPIT_SLOW_CONSUMER where the two above would wait.
+ * Unlike all other calls, pipit_try_publish_msg() does not call `release` after an error: the program
+ * still owns the payload, and can try again. */
+PIPIT_API int pipit_try_publish(pipit_client* client, pipit_str subject, pipit_str reply,
+                                pipit_str payload, pipit_error* err);
+PIPIT_API int pipit_try_publish_msg(pipit_client* client, const pipit_msg* msg,
+                                    pipit_release release, void* ctx, pipit_error* err);
+/* [any] Client::post(): calls `function` once on the thread of the client's callbacks, unless the client
+ * closes first. It never waits, and returns PIPIT_SLOW_CONSUMER if the queue is full. As with any
+ * context, an error calls `release`. */
+PIPIT_API int pipit_client_post(pipit_client* client, pipit_on_done function, void* ctx,
+                                pipit_release release, pipit_error* err);
 /* [client] Answers a request. */
 PIPIT_API int pipit_respond(pipit_client* client, const pipit_msg* msg, pipit_str payload,
                             pipit_error* err);

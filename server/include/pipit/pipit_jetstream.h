@@ -182,6 +182,13 @@ PIPIT_API int pipit_consumer_consume_with(pipit_client* client, pipit_str stream
                                           const pipit_consume_options* options, pipit_on_msg on_msg,
                                           pipit_on_end on_end, void* ctx, pipit_release release,
                                           pipit_sub** out, pipit_error* err);
+/* [client] Does the same with named options, which may be null: max_messages, batch_acks, on_end.
+ * ConsumeOptions describes them. */
+PIPIT_API int pipit_consumer_consume_with_options(pipit_client* client, pipit_str stream,
+                                                  pipit_str name, const pipit_options* options,
+                                                  pipit_on_msg on_msg, void* ctx,
+                                                  pipit_release release, pipit_sub** out,
+                                                  pipit_error* err);
 
 /* [client] JetStream::work(): runs `on_job` on worker threads, where it may block. It ends each job with
  * pipit_ack() or pipit_term(). This call does not wait. Options: concurrency, keep_alive, on_end. */
