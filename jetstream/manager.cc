@@ -55,6 +55,7 @@ class Manager::Inlet final : public Receiver {
     request.by_server = message.by_server;
     request.from = message.from;
     request.requester = std::make_shared<Requester>(message);
+    remember(request);
     // Behind the delivery, and before the response can leave. Reads are audited when they fail only.
     if (!endpoint.starts_with("STREAM.MSG.GET."))
       manager_.homes_.post(0, [&first = manager_.homes_.shard(0), who = request.requester] {
@@ -74,6 +75,17 @@ class Manager::Inlet final : public Receiver {
   }
 
  private:
+  void remember(const ApiRequest& request) {
+    auto& all = manager_.requesters_;
+    if (all.size() == all.capacity()) {
+      std::erase_if(all, [](const auto& each) { return each.second.expired(); });
+      // Leaves as much room as is in use, so the searches are rare, and a burst leaves no memory behind.
+      all.shrink_to_fit();
+      all.reserve(2 * all.size() + 8);
+    }
+    all.emplace_back(request.from, request.requester);
+  }
+
   // As if a consumer listened for its resets itself: nobody answers for one that is not there.
   bool is_there(std::string_view endpoint) const {
     constexpr std::string_view kPrefixOfReset = "CONSUMER.RESET.";
@@ -213,6 +225,14 @@ void Manager::end_copying() {
 // The worker comes first, because it starts transfers.
 bool Manager::has_requests() {
   return worker_->is_busy() || transfers_->is_busy() || reader_.has_gets();
+}
+
+bool Manager::has_requests_of(std::span<const uint64_t> clients, const Shard& shard) {
+  const auto is_open = [clients](const auto& each) {
+    return !each.second.expired() && std::ranges::binary_search(clients, each.first);
+  };
+  return (shard.home() == 0 && std::ranges::any_of(requesters_, is_open)) ||
+         reader_.has_gets_of(clients);
 }
 
 void Manager::stop_waiting() {

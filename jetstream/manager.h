@@ -9,6 +9,7 @@
 #include <functional>
 #include <map>
 #include <memory>
+#include <span>
 #include <string>
 #include <vector>
 
@@ -57,6 +58,8 @@ class Manager final : public StorageUser {
   void end_copying();
   // [any thread] True until the responses of all API requests, direct gets and transfers are posted to their reactors.
   bool has_requests();
+  // [the reactor of `shard`] The same for the requests of these `clients` that this shard has accepted. They are sorted.
+  bool has_requests_of(std::span<const uint64_t> clients, const Shard& shard);
   // [any thread] Whoever waits for a reactor or a commit gives up, and requests that wait are dropped.
   void stop_waiting();
   // [any thread] Stops the worker. Queued and parked requests get no reply.
@@ -140,6 +143,8 @@ class Manager final : public StorageUser {
   std::unique_ptr<Worker> worker_;
   std::unique_ptr<QuickInfo> quick_info_;
   std::unique_ptr<Inlet> inlet_;
+  // Of API requests, with their HostMessage::from; expired once they are answered. Used on the first reactor.
+  std::vector<std::pair<uint64_t, std::weak_ptr<Requester>>> requesters_;
   Host::Subscription inlet_subscription_ = 0;  // the first reactor's
   std::vector<Advisory> changes_;              // the worker's: of streams, by what it executes
   int64_t told_full_ns_ = INT64_MIN / 2;       // the store's thread's

@@ -4,7 +4,8 @@ core_fast = []
 # Apart from the rest: in one unit with it, g++ reaches its limit of inlining, and a message takes a sixth longer.
 nats_fast = []
 core_cold = []
-core_root = files('connected_clients.cc', 'drive.cc', 'reactor_loop.cc', 'server.cc', 'server_impl.cc', 'server_part.cc')
+core_root = files('connected_clients.cc', 'drive.cc', 'reactor_loop.cc', 'server.cc', 'server_impl.cc',
+  'server_lame_duck.cc', 'server_part.cc')
 config_sources = []
 client_fast = []
 client_cold = []

@@ -115,6 +115,7 @@ void ReactorLoop::set_paused(bool is_paused) {
 }
 
 void ReactorLoop::await(std::function<bool()> condition, int64_t deadline_ns, Reactor::Done then) {
+  reactor_.timers().cancel(wait_timer_);
   wait_ = {std::move(condition), deadline_ns, std::move(then)};
   check_wait();
 }

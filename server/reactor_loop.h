@@ -7,6 +7,7 @@
 #include <utility>
 #include <vector>
 
+#include "server/broker/lame_duck.h"
 #include "server/broker/reactor.h"
 #include "server/client/inproc_clients.h"
 #include "server/dial/dialer.h"
@@ -70,7 +71,7 @@ class ReactorLoop {
   // [its thread] Pauses or resumes the input of its clients and links.
   void set_paused(bool is_paused);
   // [its thread] Calls `then`, possibly inline, once `condition` is true or the reactor's clock has reached `deadline_ns`. Checks
-  // each millisecond. One wait at a time.
+  // each millisecond. It replaces an earlier wait, whose `then` is never called.
   void await(std::function<bool()> condition, int64_t deadline_ns, Reactor::Done then);
   void close_links();  // [its thread]
   // [its thread] Closes its clients and takes no new ones. stop() follows.
@@ -102,6 +103,7 @@ class ReactorLoop {
   int64_t load() const { return load_.load(std::memory_order_relaxed); }
 
   Reactor& reactor() { return reactor_; }
+  LameDuck& lame_duck() { return lame_duck_; }
   Ingress& ingress() { return ingress_; }
   net::Loop& loop() { return loop_; }
   const net::Loop& loop() const { return loop_; }
@@ -121,6 +123,7 @@ class ReactorLoop {
   net::Loop loop_;
   Ingress ingress_;
   Reactor reactor_;
+  LameDuck lame_duck_{reactor_};
   std::vector<std::unique_ptr<Attachment>> attachments_;
   ReactorThread thread_;  // until ended_
   std::atomic<int64_t> load_{0};
@@ -135,7 +138,7 @@ class ReactorLoop {
   MemberTimer<ReactorLoop> wait_timer_{*this, &ReactorLoop::check_wait};
   bool refuses_ = false;  // new connections
   bool stopping_ = false, ended_ = false;
-  int64_t looked_ns_ = 0;  // at the sockets, in poll()
+  int64_t looked_ns_ = 0;                        // at the sockets, in poll()
   int64_t poll_began_ns_ = net::Loop::now_ns();  // no later than the latest poll of the sockets
 };
 

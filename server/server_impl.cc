@@ -386,22 +386,7 @@ void Server::Impl::lame_duck(std::function<void()> done) {
     lame_duck_done_ = std::move(done);
     broker_.lame_duck.store(true, std::memory_order_release);
   }
-  loops_[0]->reactor().mailbox().post([this] {
-    close_listeners();
-    stop_parts(StopStep::lame_duck);
-    const auto close_others = [](Reactor& reactor, const Reactor::Done& closed) {
-      const Options& options = reactor.settings().options;
-      reactor.lame_duck(options.lame_duck_grace_period_ns, options.lame_duck_duration_ns, closed);
-    };
-    // In-process clients close last: they may serve other clients, and cannot move to another
-    // server.
-    loops_[0]->reactor().visit_all(close_others, [this] {
-      for (Reactor* const reactor : broker_.reactors)
-        reactor->mailbox().post(
-            [reactor] { InprocClients::of(*reactor).last_calls().close_all(); });
-    });
-    if (broker_.connections.load(std::memory_order_relaxed) == 0) last_gone();
-  });
+  loops_[0]->reactor().mailbox().post([this] { begin_lame_duck(); });
 }
 
 void Server::Impl::begin_stop(std::function<void()> done) {
@@ -420,6 +405,7 @@ void Server::Impl::begin_stop(std::function<void()> done) {
 
 // Runs on reactor 0. Closes the listeners first, so that no new client arrives.
 void Server::Impl::stop_serving() {
+  stops_ = true;
   close_listeners();
   stop_parts(StopStep::ports);
   bool all_run = false;
@@ -427,15 +413,20 @@ void Server::Impl::stop_serving() {
     const std::lock_guard lock(mutex_);
     all_run = all_run_;
   }
-  if (all_run) return continue_stop(StopStage::calls);
+  if (all_run) return continue_stop(StopStage::dismissal);
   stop_services();
   stop_reactors();
 }
 
+void Server::Impl::visit_loops(LoopStep step, const Reactor::Done& next) {
+  const auto visit = [this, step](Reactor& reactor, const Reactor::Done& done) {
+    if (ReactorLoop& loop = *loops_[reactor.index()]; !loop.ended()) step(*this, loop, done);
+  };
+  loops_[0]->reactor().visit_all(visit, next);
+}
+
 // The order of a stop. Runs on reactor 0; each stage continues with the next one when all reactors have finished it.
 void Server::Impl::continue_stop(StopStage stage) {
-  constexpr int64_t kDrainNs =
-      2 * kNsPerSecond;  // for `requests`, `commits` and `callbacks` together
   using Done = Reactor::Done;
   Reactor& first = loops_[0]->reactor();
   if (loops_[0]->ended()) return;  // the destructor has abandoned it
@@ -445,14 +436,16 @@ void Server::Impl::continue_stop(StopStage stage) {
   const auto on_each = [&](LoopStep step) {
     // Without streams no request is unfinished, and the last stage closes all connections.
     if (broker_.jetstream == nullptr && stage != StopStage::calls) return next();
-    const auto visit = [this, step](Reactor& reactor, const Done& done) {
-      if (ReactorLoop& loop = *loops_[reactor.index()]; !loop.ended()) step(*this, loop, done);
-    };
-    first.visit_all(visit, next);
+    visit_loops(step, next);
   };
   switch (stage) {
+    case StopStage::dismissal:
+      // Each reactor must begin the current stage of a dismissal before any resumes its clients.
+      if (dismissal_.clients.empty()) return next();
+      return on_each([](Impl&, ReactorLoop&, const Done& done) { done(); });
     case StopStage::calls:  // the application's queued calls, and the purges of its unfinished puts
       return on_each([](Impl&, ReactorLoop& loop, const Done& done) {
+        loop.set_paused(false);  // the stop may have interrupted a dismissal
         InprocClients& clients = InprocClients::of(loop.reactor());
         clients.last_calls().run_all([&clients, done] { clients.last_purges().send_all(done); });
       });
@@ -463,8 +456,9 @@ void Server::Impl::continue_stop(StopStage stage) {
         done();
       });
     case StopStage::refuse:
-      return on_each([](Impl& server, ReactorLoop& loop, const Done& done) {
-        server.drain_parts(DrainStep::refuse, loop, done);
+      return on_each([](Impl&, ReactorLoop& loop, const Done& done) {
+        loop.reactor().refusal().is_for_all = true;
+        done();
       });
     case StopStage::requests:
       return on_each([](Impl& server, ReactorLoop& loop, const Done& done) {

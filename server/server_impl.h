@@ -73,6 +73,7 @@ class Server::Impl final : private BrokerOwner {
   enum class State : uint8_t { bound, running, stopping, stopped };
   // In the order of continue_stop().
   enum class StopStage : uint8_t {
+    dismissal,
     calls,
     pause,
     refuse,
@@ -85,6 +86,25 @@ class Server::Impl final : private BrokerOwner {
     links,
     storage
   };
+  // In the order of continue_dismissal().
+  enum class DismissStage : uint8_t {
+    pause,
+    refuse,
+    requests,
+    commits,
+    mail,
+    callbacks,
+    close,
+    end
+  };
+  // Clients whose turn has come in lame duck mode.
+  struct Dismissal {
+    std::vector<Origin> clients;
+    std::vector<Reactor::Done> closed;  // called on reactor 0
+    bool is_in_process = false;         // `clients` are all in-process clients, which are the last
+  };
+  // For the steps `requests`, `commits` and `callbacks` of a stop or a dismissal together.
+  static constexpr int64_t kDrainNs = 2 * kNsPerSecond;
   using LoopStep = void (*)(Impl& server, ReactorLoop& loop, const Reactor::Done& done);
 
   // BrokerOwner
@@ -110,6 +130,13 @@ class Server::Impl final : private BrokerOwner {
                                             std::shared_ptr<const LoginGrant> grant);
   void close_listeners();
   void stop_serving();
+  // [reactor 0] Calls `step` on each reactor that has not ended, and then `next`.
+  void visit_loops(LoopStep step, const Reactor::Done& next);
+  // [reactor 0] These four are in server_lame_duck.cc.
+  void begin_lame_duck();
+  void dismiss_in_process_clients();
+  void dismiss_due_clients();
+  void continue_dismissal(DismissStage stage);
   void continue_stop(StopStage stage);
   // [that loop's thread]
   void drain_parts(DrainStep step, ReactorLoop& loop, const Reactor::Done& done);
@@ -135,10 +162,13 @@ class Server::Impl final : private BrokerOwner {
   std::unique_ptr<Drive> drive_;
   std::atomic<size_t> next_{0};  // rotates among equally loaded reactors
   std::atomic<size_t> reactors_left_{0};
-  int64_t drain_deadline_ns_ = 0;  // set before the first DrainStep
-  bool storage_stops_ = false;     // reactor 0's
-  std::mutex reload_mutex_;        // serializes reloads
-  std::mutex mutex_;               // guards the members below
+  std::atomic<int64_t> drain_deadline_ns_{0};  // set before the first DrainStep
+  // Reactor 0 changes these. The others read `dismissal_` in its steps.
+  bool stops_ = false, storage_stops_ = false;
+  Dismissal dismissal_, due_;  // the current one, and the next
+  std::mutex due_mutex_;       // guards `due_` while reactors add their in-process clients
+  std::mutex reload_mutex_;    // serializes reloads
+  std::mutex mutex_;           // guards the members below
   State state_ = State::bound;
   bool all_run_ = false;  // every reactor is running, or will run
   std::vector<std::function<void()>> stop_done_;

@@ -81,10 +81,10 @@ enum class StopStep : uint8_t {
   destroy,   // on the thread that destroys the server: free what refers to the reactors
 };
 
-// How a stopping server with JetStream finishes its work; see Server::Impl::continue_stop(). All reactors finish a step before
-// the next one begins.
+// How a server with JetStream finishes the work of the clients in Reactor::refusal(). All reactors finish a step before the next
+// one begins. A stop does so for all clients, after StopStep::ports. Lame duck mode repeats the first two steps for some clients
+// at a time, and they must then neither disturb the others nor wait for their later work.
 enum class DrainStep : uint8_t {
-  refuse,    // after StopStep::ports: take no new requests
   requests,  // execute the accepted requests
   commits,   // send the replies that wait for the disk
   save,      // after StopStep::links: write the last state; the clients close next

@@ -43,8 +43,8 @@ struct HostMessage {
   bool is_pulled = false, literal_inbox = false;  // as in proto::Message
   // Set when a message is delivered that MQTT sessions may want: see publish_results.h.
   PublishReport* report = nullptr;
-  // Set when a client's or link's message with a reply subject is delivered while the server stops. If it is a new request, the
-  // receiver takes it and does nothing, so that its sender can safely repeat it.
+  // Set when a client's or link's message with a reply subject is delivered while the server is about to close that sender. If it is
+  // a new request, the receiver takes it and does nothing, so that its sender can safely repeat it.
   bool is_late = false;
   // Set when MQTT's copy of a QoS 2 message is delivered: the bytes that the storage limits ignore. See mqtt::kIgnoredBytesMark.
   uint64_t ignored_bytes = 0;

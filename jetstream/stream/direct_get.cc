@@ -125,7 +125,7 @@ bool DirectGet::answer(const HostMessage& message, bool any_under_way) {
   DirectCharge charge = charge_of_batch(shard_.settings(), *setup_, message.headers, request);
   auto read = direct_read(setup_, std::move(request), shard_.settings().max->batch,
                           static_cast<int64_t>(room), std::move(charge));
-  if (!shard_.reader().push(shard_.home(), message.reply, std::move(read), weight))
+  if (!shard_.reader().push(shard_.home(), message, std::move(read), weight))
     refuse(message.reply, kTooManyWait);
   return true;
 }
@@ -137,7 +137,7 @@ bool DirectGet::hold(const HostMessage& message, store::Ticket ticket) {
            std::string(message.reply),
            std::string(message.headers),
            std::string(message.payload)};
-  if (!shard_.reader().admit(get.weight())) return false;
+  if (!shard_.reader().admit(get.from, get.weight())) return false;
   ++holds_of_[get.from];
   held_.push_back(std::move(get));
   if (ticket > awaited_) stream_.read_behind(awaited_ = ticket);
@@ -150,9 +150,9 @@ void DirectGet::committed(store::Ticket ticket) {
     const Held get = std::move(held_.front());
     held_.pop_front();
     if (const auto of = holds_of_.find(get.from); --of->second == 0) holds_of_.erase(of);
-    shard_.reader().leave(get.weight());
+    shard_.reader().leave(get.from, get.weight());
     if (shard_.host() != nullptr && setup_)
-      answer({get.subject, get.reply, get.headers, get.payload}, false);
+      answer({get.subject, get.reply, get.headers, get.payload, {}, get.from}, false);
   }
 }
 

@@ -12,28 +12,35 @@ DirectReader::DirectReader(Homes& homes, std::shared_ptr<const MemoryUse> memory
       deferred_max_(sizes::kDeferredPublishes.within(memory_->limit, size_t{16} << 20)),
       posted_max_(sizes::kDirectAnswers.within(memory_->limit, SIZE_MAX)) {}
 
-bool DirectReader::push(size_t home, std::string_view reply, std::unique_ptr<DirectRead> read,
+bool DirectReader::push(size_t home, const HostMessage& request, std::unique_ptr<DirectRead> read,
                         size_t weight) {
-  if (!admit(weight)) return false;
+  if (!admit(request.from, weight)) return false;
   {
     const std::lock_guard lock(mutex_);
-    queue_.push_back(std::make_shared<Get>(Get{home, std::string(reply), std::move(read), weight}));
+    queue_.push_back(std::make_shared<Get>(
+        Get{home, std::string(request.reply), std::move(read), weight, request.from}));
   }
   job_.wake();
   return true;
 }
 
-bool DirectReader::admit(size_t weight) {
+bool DirectReader::admit(uint64_t from, size_t weight) {
   const std::lock_guard lock(mutex_);
   const uint64_t weight_max = std::min(uint64_t{8} << 20, room_in_transit(*memory_));
   if (gets_ >= kGetsMax || (weight_ > 0 && weight_ + weight > weight_max)) return false;
   ++gets_;
+  ++gets_of_[from];
   weight_ += weight;
   return true;
 }
 
-void DirectReader::leave(size_t weight) {
+void DirectReader::leave(uint64_t from, size_t weight) {
   const std::lock_guard lock(mutex_);
+  uncount(from, weight);
+}
+
+void DirectReader::uncount(uint64_t from, size_t weight) {
+  if (const auto of = gets_of_.find(from); --of->second == 0) gets_of_.erase(of);
   --gets_;
   weight_ -= weight;
 }
@@ -41,6 +48,11 @@ void DirectReader::leave(size_t weight) {
 bool DirectReader::has_gets() {
   const std::lock_guard lock(mutex_);
   return gets_ > 0;
+}
+
+bool DirectReader::has_gets_of(std::span<const uint64_t> clients) {
+  const std::lock_guard lock(mutex_);
+  return std::ranges::any_of(clients, [this](uint64_t from) { return gets_of_.contains(from); });
 }
 
 void DirectReader::read(size_t home, Reading reading) {
@@ -144,9 +156,7 @@ void DirectReader::go_on(const Delivery& delivery) {
 void DirectReader::finish(const Delivery& delivery, bool all) {
   const std::lock_guard lock(mutex_);
   for (const Delivery::Piece& piece : delivery.pieces) {
-    if (piece.more && !all) continue;
-    --gets_;
-    weight_ -= piece.get->weight;
+    if (!piece.more || all) uncount(piece.get->from, piece.get->weight);
   }
 }
 

@@ -7,7 +7,9 @@
 #include <functional>
 #include <memory>
 #include <mutex>
+#include <span>
 #include <string>
+#include <unordered_map>
 #include <utility>
 
 #include "jetstream/read/direct_read.h"
@@ -23,15 +25,18 @@ class DirectReader {
                         std::shared_ptr<const MemoryUse> memory = std::make_shared<MemoryUse>());
   ~DirectReader() { stop(); }
 
-  // [home reactor] Answers to `reply`, on the reactor of this index. `weight`: bytes of the
+  // [home reactor] Answers `request` on the reactor of this index. `weight`: bytes of the
   // request. False: too many are under way.
-  bool push(size_t home, std::string_view reply, std::unique_ptr<DirectRead> read, size_t weight);
+  bool push(size_t home, const HostMessage& request, std::unique_ptr<DirectRead> read,
+            size_t weight);
   // [home reactor] A get that waits elsewhere for the disk, until leave(), counts as well. False: too
   // many do.
-  bool admit(size_t weight);
-  void leave(size_t weight);
+  bool admit(uint64_t from, size_t weight);
+  void leave(uint64_t from, size_t weight);
   // [any thread] True until the answers of all admitted gets are posted to their reactors.
   bool has_gets();
+  // [any thread] The same for the gets of these clients, as in HostMessage::from.
+  bool has_gets_of(std::span<const uint64_t> clients);
   // [home reactor] For others whose reading may have to wait: runs `reading` there, and what
   // it returns on the reactor of this index, unless it has closed. Who asks has few at once.
   // A long reading returns null after each piece, and is called again later. Each turn continues one of these.
@@ -57,6 +62,7 @@ class DirectReader {
     std::string reply;
     std::unique_ptr<DirectRead> read;
     size_t weight = 0;
+    uint64_t from = 0;
   };
   static constexpr size_t kGetsMax = 4096;
 
@@ -72,6 +78,7 @@ class DirectReader {
     std::vector<Piece> pieces;
   };
 
+  void uncount(uint64_t from, size_t weight);  // with the lock
   void read(const Gets& gets);
   bool postpone(const Gets& gets, Gets::const_iterator from);
   void deliver(Delivery& delivery);
@@ -84,8 +91,9 @@ class DirectReader {
   std::mutex mutex_;
   Gets queue_;
   std::deque<std::pair<size_t, Reading>> readings_, unfinished_;
-  size_t gets_ = 0, weight_ = 0;         // of all that were admitted
-  std::atomic<size_t> posted_bytes_{0};  // answers that a reactor has still to publish
+  size_t gets_ = 0, weight_ = 0;                  // of all that were admitted
+  std::unordered_map<uint64_t, size_t> gets_of_;  // their number, by client
+  std::atomic<size_t> posted_bytes_{0};           // answers that a reactor has still to publish
   std::atomic<size_t> deferred_bytes_{0};
   std::atomic<bool> stop_{false};
   WorkerPool::Job job_{[this] {

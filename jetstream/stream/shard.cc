@@ -201,21 +201,42 @@ void Shard::bury() {
   std::erase_if(closing_, [](const auto& stream) { return stream->pending() == 0; });
 }
 
-void Shard::begin_last_replies() {
+void Shard::await_queued_replies(AckWhen when) {
   // No ticket is older, so the callback waits only for the replies that are queued before it.
   constexpr store::Ticket kOldest = 1;
+  ++reply_waits_;
+  when_settled(when, kOldest, [this](CommitOutcome) { --reply_waits_; });
+}
+
+void Shard::await_publishes() {
+  if (host_ == nullptr) return;
+  const auto await_queues = [this] {
+    if (!durable_.empty()) await_queued_replies(AckWhen::durable);
+    if (!written_.empty()) await_queued_replies(AckWhen::written);
+  };
+  await_queues();
+  if (!defers()) return;
+  for (const auto& [name, stream] : streams_) {
+    if (!stream->defers()) continue;
+    ++reply_waits_;
+    stream->do_behind([this, await_queues] {
+      await_queues();
+      --reply_waits_;
+    });
+  }
+}
+
+void Shard::begin_last_replies() {
   if (host_ == nullptr) return;
   for (const auto& [name, stream] : streams_) {
     // Outboxes and MQTT sessions still run, and would take the status for the loss of their consumer.
     if (!is_servers_own(stream->setup().config)) stream->consumers().end_pulls();
-    if (stream->pending() == 0) continue;
-    ++replying_streams_;
-    when_settled(stream->setup().ack_when, kOldest, [this](CommitOutcome) { --replying_streams_; });
+    if (stream->pending() != 0) await_queued_replies(stream->setup().ack_when);
   }
 }
 
 bool Shard::has_replied() const {
-  return host_ == nullptr || (replying_streams_ == 0 && !host_->has_unsent());
+  return host_ == nullptr || (reply_waits_ == 0 && !host_->has_unsent());
 }
 
 void Shard::server_stops() {

@@ -127,6 +127,9 @@ class Shard final : public Guest {
   // the host.
   void begin_last_replies();
   bool has_replied() const;
+  // For lame duck mode: awaits_publishes() is true until the host has the replies to all publishes that have arrived by now.
+  void await_publishes();
+  bool awaits_publishes() const { return host_ != nullptr && reply_waits_ > 0; }
 
   // Guest
   void turn() override;
@@ -136,6 +139,7 @@ class Shard final : public Guest {
   void closed() override;
 
  private:
+  void await_queued_replies(AckWhen when);
   void write_out();
   void settle();
   void release(AckQueue& queue, AckWhen when);
@@ -169,7 +173,7 @@ class Shard final : public Guest {
   uint64_t clock_steps_ = clock_.system_steps();  // that streams know of
   store::Store* to_write_ = nullptr;              // there is one that writes
   std::atomic<int> deferring_{0};
-  size_t replying_streams_ = 0;  // see begin_last_replies()
+  size_t reply_waits_ = 0;  // of begin_last_replies() and await_publishes()
   bool changed_ = false;
   std::function<void()> tell_changes_;
   std::function<void(const std::string&)> rouse_;

@@ -6,6 +6,6 @@ core_fast += files('backpressure/conflation_queue.cc', 'backpressure/memory_guar
   'subscriptions.cc')
 # Some of these hold locks while they call the program.
 core_root += files('broker.cc', 'client_details.cc', 'client_lookup.cc', 'clock_watch.cc', 'incidents.cc',
-  'closed_connections.cc',
+  'closed_connections.cc', 'lame_duck.cc',
   'log.cc', 'reactor_snapshots.cc', 'served_subject.cc', 'server_stamp.cc', 'settings.cc', 'stats.cc')
 subdir('trace')

@@ -37,14 +37,13 @@ Reactor::Reactor(Broker& broker, uint16_t index, uint32_t reactors, std::functio
       mailbox_(index, reactors, std::move(wake), mail_capacity),
       delivery_(*this),
       doorbell_(std::make_shared<Doorbell>([this] { mailbox_.wake(); })),
-      events_(broker.options.on_event),
-      lame_duck_timer_(*this, &Reactor::on_lame_duck_timer) {
+      events_(broker.options.on_event) {
   // A stream on another reactor pauses a publisher only when the mail has arrived.
   if (memory_.has_limit())
     mailbox_.limit_bytes(sizes::kMail.within(broker.memory.limit(), INT32_MAX, reactors));
 }
 
-Reactor::~Reactor() { timers_.cancel(lame_duck_timer_); }
+Reactor::~Reactor() = default;
 
 void Reactor::take_settings() {
   const std::shared_ptr<const Settings> before = std::exchange(settings_, broker_.settings());
@@ -293,35 +292,6 @@ void Reactor::close_all(proto::CloseReason reason) {
     local_clients_->shut();
   for (size_t i = 0; i < slots_.size(); ++i)
     if (slots_[i] != nullptr) slots_[i]->close(reason);
-}
-
-void Reactor::lame_duck(int64_t grace_ns, int64_t duration_ns, std::function<void()> done) {
-  lame_duck_done_ = std::move(done);
-  for (auto& connection : slots_)
-    if (connection != nullptr) connection->send_lame_duck();
-  // As nats-server: spread over what is left after the grace period, at most a second apart.
-  const int64_t left = duration_ns > grace_ns ? duration_ns - grace_ns : kNsPerSecond;
-  const auto count = static_cast<int64_t>(std::max<size_t>(open_, 1));
-  lame_duck_step_ns_ = std::clamp<int64_t>(left / count, kNsPerMs, kNsPerSecond);
-  lame_duck_batch_ =
-      std::max<size_t>(to_size(count * lame_duck_step_ns_ / std::max<int64_t>(left, 1)), 1);
-  timers_.arm(lame_duck_timer_, after(grace_ns));
-}
-
-void Reactor::on_lame_duck_timer() {
-  std::vector<Endpoint*> open;
-  for (auto& connection : slots_)
-    if (connection != nullptr && !connection->closing() && connection->is_client() &&
-        connection->way() != kInProcess)
-      open.push_back(connection.get());
-  for (size_t n = 0; n < lame_duck_batch_ && !open.empty(); ++n) {
-    const size_t pick = to_size(random_.below(open.size()));
-    open[pick]->close(proto::CloseReason::server_shutdown);
-    open[pick] = open.back();
-    open.pop_back();
-  }
-  if (!open.empty()) return timers_.arm(lame_duck_timer_, after(lame_duck_step_ns_));
-  if (lame_duck_done_) std::exchange(lame_duck_done_, nullptr)();
 }
 
 void Reactor::remember_closed(const Endpoint& endpoint) {

@@ -70,6 +70,16 @@ struct ReactorCounters {
   }
 };
 
+// Whose new JetStream requests and acknowledged MQTT publishes a reactor ignores, because they are about to be closed.
+struct RequestRefusal {
+  bool is_for_all = false;        // the server stops
+  std::vector<uint64_t> clients;  // sorted cids of those whose turn has come in lame duck mode
+
+  bool covers(uint64_t cid) const {
+    return is_for_all || (!clients.empty() && std::ranges::binary_search(clients, cid));
+  }
+};
+
 class Reactor {
  public:
   using Clock = int64_t (*)();  // monotonic nanoseconds
@@ -131,9 +141,7 @@ class Reactor {
   size_t connection_count() const { return open_; }
   // Without the server's own: by which new ones are placed.
   size_t client_count() const { return open_ - own_; }
-  // Lame duck: INFO to all now, after `grace` close them one by one over `duration`. Clients in the process stay.
-  // `done` may be null; it is called when the others are closed.
-  void lame_duck(int64_t grace_ns, int64_t duration_ns, std::function<void()> done = nullptr);
+  RequestRefusal& refusal() { return refusal_; }
   ReactorSnapshot snapshot(const SnapshotRequest& request) const;
   // The same in steps. add_connections() does the work of one turn from `at` on. True: it has added the last connection, and
   // `at` is at the beginning again.
@@ -274,7 +282,6 @@ class Reactor {
     return !congested_.empty() && !mailbox_.congested() && !memory_.pauses_publishers();
   }
   void resume_congested();
-  void on_lame_duck_timer();
   void close_surplus();
   void look_for_clock_step();
 
@@ -318,13 +325,10 @@ class Reactor {
     Origin client;
     proto::CloseReason reason;
   };
-  std::vector<Departed> departed_;         // the oldest first
-  size_t closing_work_ = 0;                // of this turn; dropping one subscription counts 1
+  std::vector<Departed> departed_;  // the oldest first
+  size_t closing_work_ = 0;  // of this turn; dropping one subscription counts 1
   size_t open_ = 0, own_ = 0;
-  MemberTimer<Reactor> lame_duck_timer_;
-  int64_t lame_duck_step_ns_ = 0;
-  size_t lame_duck_batch_ = 1;
-  std::function<void()> lame_duck_done_;
+  RequestRefusal refusal_;
   Pulse pulse_;
   PeerTime peer_time_;
 };

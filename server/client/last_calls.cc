@@ -26,12 +26,12 @@ void LastCalls::run_at_once() {
   begin(Purpose::stop, 0);
 }
 
-void LastCalls::close_all() {
-  if (purpose_ == Purpose::none) begin(Purpose::lame_duck, kPatienceNs);
+void LastCalls::run_with_callbacks(std::function<void()> done) {
+  done_ = std::move(done);
+  begin(Purpose::lame_duck, kPatienceNs);
 }
 
 void LastCalls::begin(Purpose purpose, int64_t patience_ns) {
-  purpose_ = purpose;
   deadline_ns_ = reactor_.after(patience_ns);
   InprocClients::of(reactor_).serve_callers();  // some may not have been opened yet
   awaited_.clear();
@@ -52,11 +52,8 @@ void LastCalls::go_on() {
   const bool may_wait = reactor_.after(0) < deadline_ns_;
   for (const Awaited& each : std::exchange(awaited_, {})) {
     auto* const client = static_cast<InprocClient*>(reactor_.find(each.client));
-    if (client == nullptr) continue;
-    if (!client->finish_calls(each.until, may_wait) && may_wait)
+    if (client != nullptr && !client->finish_calls(each.until, may_wait) && may_wait)
       awaited_.push_back(each);
-    else if (purpose_ == Purpose::lame_duck)
-      client->close_after_calls();
   }
   if (!awaited_.empty()) return reactor_.timers().arm(timer_, reactor_.after(kNsPerMs));
   reactor_.mailbox().publish();

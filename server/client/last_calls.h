@@ -2,7 +2,7 @@
 // them, so that no accepted publish is lost.
 //
 // The calls wait for the disk, for other reactors and for callbacks as usual, but for kPatienceNs in total. Then the rest runs at
-// once. Later calls are not awaited. On the reactor's thread, outside of deliveries.
+// once. Later calls are not awaited. A new wait replaces the current one. On the reactor's thread, outside of deliveries.
 #pragma once
 #include <cstdint>
 #include <functional>
@@ -23,16 +23,15 @@ class LastCalls {
 
   // For a server stop. Calls `done`, possibly inline, once the calls' messages are posted to the other reactors. Call it once.
   void run_all(std::function<void()> done);
-  // Later in a stop: calls `done` once the replies that have arrived have completed their requests, or after `patience_ns`.
+  // After either wait: calls `done` once the replies that have arrived have completed their requests, or after `patience_ns`.
   void await_replies(int64_t patience_ns, std::function<void()> done);
   // For an abandoned reactor: runs the calls without waiting, and runs no callback.
   void run_at_once();
-  // For lame duck mode: also awaits the callbacks of the messages that have arrived, and then closes each client. Does nothing
-  // after a stop has begun.
-  void close_all();
+  // For lame duck mode: like run_all(), and also awaits the callbacks of the messages that have arrived.
+  void run_with_callbacks(std::function<void()> done);
 
  private:
-  enum class Purpose : uint8_t { none, lame_duck, stop, replies };
+  enum class Purpose : uint8_t { lame_duck, stop, replies };
   struct Awaited {
     Origin client;
     InprocClient::Position until;
@@ -42,7 +41,6 @@ class LastCalls {
   void go_on();
 
   Reactor& reactor_;
-  Purpose purpose_ = Purpose::none;
   int64_t deadline_ns_ = 0;
   std::vector<Awaited> awaited_;
   std::function<void()> done_;

@@ -241,7 +241,7 @@ JsHost::~JsHost() { reactor_.timers().cancel(wake_timer_); }
   if (!adapt_for(*receiver, ref, message, passed)) return nullptr;
   if (sub->subject().starts_with(js::kAckedCopies) && !unwrap_acked_copy(ref, message, passed))
     return nullptr;
-  if (refuses_requests_) [[unlikely]]
+  if (reactor_.refusal().covers(passed.from)) [[unlikely]]
     passed.is_late = may_be_refused(message, passed);
   return receiver;
 }
@@ -629,6 +629,7 @@ void JsHost::drain() {
   for (size_t left = waiting_.size(); left > 0 && !pauses().any(); --left) {
     const Waiting next = std::move(waiting_.front());
     waiting_.pop_front();
+    if (awaited_unsent_ > 0) --awaited_unsent_;
     send(next.message, next.slab, next.only_by_links);
   }
 }

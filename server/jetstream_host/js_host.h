@@ -42,8 +42,9 @@ class JsHost final : public InternalEndpoint, public js::Host, private Delivery:
   void report_to(std::shared_ptr<js::PublishResults> results) { results_ = std::move(results); }
   // The guest gets a turn. Only hosts that were woken get one, so an idle account costs the reactor nothing.
   void wake();
-  // The server stops: see js::HostMessage::is_late.
-  void refuse_requests() { refuses_requests_ = true; }
+  // For lame duck mode: awaits_unsent() is true until it has sent the messages that are waiting now.
+  void await_unsent() { awaited_unsent_ = waiting_.size(); }
+  bool awaits_unsent() const { return awaited_unsent_ > 0; }
 
   // js::Host
   js::PublishResults* publish_results() override { return results_.get(); }
@@ -143,6 +144,7 @@ class JsHost final : public InternalEndpoint, public js::Host, private Delivery:
   std::shared_ptr<js::PublishResults> results_;  // null if the guest has no streams
   std::vector<js::Receiver*> receivers_;         // by slot of the subscription's record
   std::deque<Waiting> waiting_;
+  size_t awaited_unsent_ = 0;  // at the front of waiting_
   std::vector<FullLink> full_links_;
   uint64_t last_pause_ = 0;
   uint64_t delivered_bytes_ = 0;    // by consumers; counted only under a memory limit
@@ -151,7 +153,6 @@ class JsHost final : public InternalEndpoint, public js::Host, private Delivery:
   // Messages that consumers deliver in this turn one after another to the same subject, for other reactors.
   MessageRun run_;
   std::string run_to_;
-  bool refuses_requests_ = false;
   bool in_turn_ = false;
   bool is_due_ = false;    // the reactor will call work()
   bool has_news_ = false;  // wake() was called since work() began

@@ -9,6 +9,7 @@
 #include "protocol/limits.h"
 #include "server/auth/logins.h"
 #include "server/broker/broker.h"
+#include "server/broker/lame_duck.h"
 #include "server/broker/reactor.h"
 #include "server/config/config.h"
 #include "server/ingress/ingress.h"
@@ -128,8 +129,14 @@ class MemoryPeer::World {
     broker_.lame_duck = true;
     for (auto& reactor : reactors_) {
       reactor->awake();
-      reactor->lame_duck(broker_.options.lame_duck_grace_period_ns,
-                         broker_.options.lame_duck_duration_ns);
+      const auto close = [&home = *reactor](const std::vector<Origin>& clients,
+                                            const Reactor::Done& closed) {
+        for (const Origin& each : clients)
+          home.at(each.slot)->close(proto::CloseReason::server_shutdown);
+        closed();
+      };
+      lame_ducks_.push_back(std::make_unique<LameDuck>(*reactor));
+      lame_ducks_.back()->begin(close, [] {});
     }
   }
   bool refuses() const { return broker_.lame_duck; }
@@ -148,6 +155,7 @@ class MemoryPeer::World {
   Logins logins_{broker_};
   Ingress ingress_;
   std::vector<std::unique_ptr<Reactor>> reactors_;
+  std::vector<std::unique_ptr<LameDuck>> lame_ducks_;
   size_t next_ = 0;
 };
 

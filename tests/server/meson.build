@@ -67,7 +67,7 @@ test('embedded servers', embed_tests, suite: ['fast', 'quick', 'threads'], timeo
 
 # A program of its own, because it replaces fdatasync().
 if get_option('jetstream') and host_machine.system() == 'linux'
-  test('shutdown', executable('shutdown_test', 'shutdown_test.cc', include_directories: build_root,
+  test('shutdown', executable('shutdown_test', 'shutdown_test.cc', 'lame_duck_test.cc', include_directories: build_root,
       dependencies: [server, test_main, test_support, threads, libuv], override_options: light),
     suite: ['fast', 'quick', 'threads'], timeout: 120)
 endif

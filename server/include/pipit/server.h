@@ -74,9 +74,11 @@ class PIPIT_API Server {
   // [owner] Starts the server and accepts connections. Call it once, and not after stop().
   Result<void> start() noexcept;
   // [any] Refuses new connections, informs the clients (INFO with `ldm`), and closes them one by
-  // one over Options::lame_duck_duration_ns; those in the process last, after their queued calls. `done`
-  // is called on a reactor when no client is left; it may call stop(). If the server is not running, or
-  // lame duck mode has already begun, this does nothing and never calls `done`.
+  // one over Options::lame_duck_duration_ns; those in the process last, after their queued calls. When
+  // a client's turn has come, JetStream ignores its new requests, and has up to 2 seconds to answer those
+  // that it has accepted. Leaf links stay open until stop(). `done` is called on a reactor when no client
+  // is left; it may call stop(). If the server is not running, or lame duck mode has already begun, this
+  // does nothing and never calls `done`.
   void lame_duck(Callback<void()> done) noexcept;
 
   // [any] Closes all ports, then all connections; pending data is sent for at most 100 ms. May be called

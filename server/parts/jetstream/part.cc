@@ -38,8 +38,12 @@ class JetStreamPart final : public ServerPart {
     for (js::Manager* const account : jetstream_->all()) {
       js::Shard* const shard = account->find_shard(reactor.index());
       if (shard == nullptr) continue;
-      // Repeated in each step, because an accepted request may open another host.
-      if (auto* const host = static_cast<JsHost*>(shard->host())) host->refuse_requests();
+      if (!reactor.refusal().is_for_all) {
+        auto* const host = static_cast<JsHost*>(shard->host());
+        if (step == DrainStep::requests) shard->await_publishes();
+        if (step == DrainStep::commits && host != nullptr) host->await_unsent();
+        continue;
+      }
       if (step == DrainStep::requests) account->end_copying();
       if (step == DrainStep::commits) shard->begin_last_replies();
       if (step == DrainStep::save) shard->server_stops();
@@ -48,8 +52,14 @@ class JetStreamPart final : public ServerPart {
 
   bool is_drained(DrainStep step, Reactor& reactor) override {
     return std::ranges::all_of(jetstream_->all(), [&](js::Manager* account) {
-      const js::Shard* const shard = account->find_shard(reactor.index());
+      js::Shard* const shard = account->find_shard(reactor.index());
       if (shard == nullptr) return true;
+      if (const RequestRefusal& refusal = reactor.refusal(); !refusal.is_for_all) {
+        if (step == DrainStep::requests)
+          return !shard->awaits_publishes() && !account->has_requests_of(refusal.clients, *shard);
+        const auto* const host = static_cast<const JsHost*>(shard->host());
+        return host == nullptr || !host->awaits_unsent();
+      }
       if (step == DrainStep::requests) return !shard->defers() && !account->has_requests();
       return step != DrainStep::commits || shard->has_replied();
     });

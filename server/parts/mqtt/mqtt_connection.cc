@@ -76,7 +76,7 @@ size_t MqttConnection::parse(std::string_view& bytes) {
     if (!fits(frame)) return 0;
     const bool is_complete = bytes.size() >= frame.size();
     if (is_complete && frame.type == Packet::publish && (frame.flags & kQos2Flag) == 0 &&
-        qos2_ != nullptr && !service_.refuses_publishes() && !qos2_->publish_unreleased())
+        qos2_ != nullptr && !reactor_.refusal().covers(cid_) && !qos2_->publish_unreleased())
       return 0;
     if (admission_.paces() && (frame.type == Packet::publish || frame.type == Packet::subscribe) &&
         !admission_.pace(frame.body_size, is_complete))
@@ -141,7 +141,7 @@ void MqttConnection::on_acknowledgement(Packet type, std::string_view body) {
     return fail(why, "invalid acknowledgement packet");
   if (type == Packet::pubrel) {
     // A stopping server might store the message and close before its PUBCOMP.
-    if (service_.refuses_publishes() && qos2().is_unpublished(ack.packet_id)) {
+    if (reactor_.refusal().covers(cid_) && qos2().is_unpublished(ack.packet_id)) {
       ignores_publishes_ = true;
       return;
     }

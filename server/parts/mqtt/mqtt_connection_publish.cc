@@ -62,7 +62,7 @@ void MqttConnection::on_publish(uint8_t flags, std::string_view body) {
                 "the PUBLISH has QoS 2, which reject_qos2_publish forbids");
   stats_.count_in(packet.payload.size());
   if (has_only_alias) admission_.charge(0, packet.topic.size());
-  if (!service_.refuses_publishes()) return publish_packet(packet);
+  if (!reactor_.refusal().covers(cid_)) return publish_packet(packet);
   // The client repeats ignored packets after the restart. No message with QoS 0 may overtake them.
   if (packet.qos > 0 || (qos2_ != nullptr && qos2_->has_unreleased())) ignores_publishes_ = true;
   if (!ignores_publishes_) publish_packet(packet);

@@ -40,9 +40,6 @@ class MqttPart final : public ServerPart {
     return {};
   }
 
-  void drain(DrainStep step, Reactor&) override {
-    if (service_ != nullptr && step == DrainStep::refuse) service_->refuse_publishes();
-  }
   bool is_drained(DrainStep step, Reactor& reactor) override {
     return service_ == nullptr || step != DrainStep::commits ||
            !mqtt::Service::owes_pubacks(reactor);

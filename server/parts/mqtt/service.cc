@@ -216,7 +216,8 @@ std::vector<std::shared_ptr<MqttAccount>> Service::realms() const {
 bool Service::owes_pubacks(Reactor& reactor) {
   for (uint32_t slot = 0; slot < reactor.slot_count(); ++slot)
     if (const Endpoint* const each = reactor.at(slot);
-        each != nullptr && each->way().protocol == Protocol::mqtt && !each->closing()) {
+        each != nullptr && each->way().protocol == Protocol::mqtt && !each->closing() &&
+        reactor.refusal().covers(each->cid())) {
       const auto& device = *static_cast<const MqttConnection*>(each);
       if (device.writes_.owes_puback() || (device.qos2_ != nullptr && device.qos2_->awaits_store()))
         return true;

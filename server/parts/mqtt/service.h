@@ -124,10 +124,7 @@ class Service final : public SessionReports {
   int64_t first_settings_ns() const { return first_settings_ns_; }
   // [that reactor] Its connections whose RetainedSearch waits for a step, the next one first.
   std::vector<Origin>& searchers(size_t reactor) { return searchers_[reactor]; }
-  // The server stops. Connections now ignore publishes with QoS 1 and 2, which their clients repeat after reconnecting.
-  void refuse_publishes() { refuses_publishes_ = true; }
-  bool refuses_publishes() const { return refuses_publishes_; }
-  // [that reactor] True while a PUBACK, PUBREC or PUBCOMP of an open connection waits for the store.
+  // [that reactor] True while a PUBACK, PUBREC or PUBCOMP of an open connection in Reactor::refusal() waits for the store.
   static bool owes_pubacks(Reactor& reactor);
 
   // SessionReports
@@ -140,7 +137,6 @@ class Service final : public SessionReports {
   Broker& broker_;
   const int port_;
   const int64_t first_settings_ns_;
-  std::atomic<bool> refuses_publishes_{false};
   Senders senders_;
   Origin listener_;  // the RetainedListener; used on the first reactor
   std::vector<std::vector<Origin>> searchers_;
