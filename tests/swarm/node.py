@@ -18,6 +18,7 @@ from tests.support.server_process import PATIENCE_S, Missing, ServerProcess
 from tests.swarm.disk import Disk
 
 INTERRUPTIONS = ("stop", "kill", "power_cut", "reload", "lame_duck")
+CLEAN_ENDS = ("stop", "lame_duck")
 LAME_DUCK_S = 1.5  # each reactor closes one client per second; a stop then closes the others
 CUT_WAIT_S = 0.3  # for the disk call at which the power is to fail
 STOP_WAIT_S = 2  # how long a stopping server waits for unfinished work
@@ -39,7 +40,7 @@ class Life:
     @property
     def is_orderly(self) -> bool:
         """The release under test had a healthy disk, did not crash, and had the time to finish its work."""
-        return not (self.is_old_release or self.had_disk_fault or self.stopped_slowly) and self.end in ("", "stop")
+        return not (self.is_old_release or self.had_disk_fault or self.stopped_slowly) and self.end in ("", *CLEAN_ENDS)
 
 
 class Node:
@@ -174,7 +175,7 @@ class Node:
 
     def end(self, how: str) -> None:
         """Raises if the server has crashed by itself, or a sanitizer has reported an error."""
-        if how == "stop":
+        if how in CLEAN_ENDS:
             for send_requests in self.before_stop:
                 send_requests()
         self.lives[-1].end = how
@@ -186,6 +187,9 @@ class Node:
             with contextlib.suppress(subprocess.TimeoutExpired):
                 self.server.process.wait(LAME_DUCK_S)
             self.server.send(signal.SIGINT)
+            # The stop takes over the unfinished work of lame duck mode, and waits as long again.
+            self.lives[-1].stopped_slowly = time.monotonic() - began >= STOP_WAIT_S
+            began = time.monotonic()
         elif not isinstance(self.server, PowerCutServer):
             self.server.send(signal.SIGKILL)
         elif how == "kill":
@@ -193,7 +197,7 @@ class Node:
         else:
             self.server.cut()
         _, log = self.server.end()
-        self.lives[-1].stopped_slowly = time.monotonic() - began >= STOP_WAIT_S
+        self.lives[-1].stopped_slowly |= time.monotonic() - began >= STOP_WAIT_S
         self._keep_log(log)
 
     def check_store(self) -> str:
