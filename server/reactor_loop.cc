@@ -146,11 +146,12 @@ void ReactorLoop::stop(std::function<void()> ended) {
 }
 
 void ReactorLoop::abandon() {
-  stopping_ = ended_ = true;
+  refuses_ = stopping_ = ended_ = true;
   if (wait_timer_.armed()) reactor_.timers().cancel(wait_timer_);
   for (const auto& attachment : attachments_) attachment->abandon();
   thread_.leave();
   reactor_.mailbox().close();
+  reactor_.abandon_endpoints();
 }
 
 bool ReactorLoop::adopt(Arrival&& arrival) {

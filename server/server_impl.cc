@@ -130,7 +130,10 @@ void Server::Impl::on_last_client_gone() {
 
 Server::Impl::~Impl() {
   if (drive_ != nullptr) end_reactors();  // else bind() has failed
+  // Subscriptions end while all reactors and parts still exist.
+  for (const auto& loop : loops_) loop->abandon();
   stop_parts(StopStep::destroy);
+  broker_.owner = nullptr;
 }
 
 void Server::Impl::end_reactors() {
@@ -138,9 +141,11 @@ void Server::Impl::end_reactors() {
   drive_->wait();
   // No thread will run the reactors that have not ended by now.
   std::vector<std::function<void()>> done;
+  std::function<void()> never_called;
   {
     const std::lock_guard lock(mutex_);
     if (state_ == State::stopped) return;
+    never_called.swap(lame_duck_done_);
     done.swap(stop_done_);
   }
   run_last_calls();

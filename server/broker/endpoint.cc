@@ -302,13 +302,14 @@ void Endpoint::update_sender_rules() {
 
 // ---- Life cycle.
 
-void Endpoint::close(proto::CloseReason reason) {
+void Endpoint::close(proto::CloseReason reason, bool is_abandoned) {
   if (closing_) return;
   closing_ = true;
   reason_ = reason;
   stats_.stop_ns = reactor_.now_ns();
   if (sender_rules_.any != 0) broker_.permits.remove(this);
   pauses_.close();
+  if (is_abandoned) return;
   if (opened_) {
     reactor_.remember_closed(*this);
     if (reason == proto::CloseReason::auth_violation || reason == proto::CloseReason::auth_timeout)

@@ -187,7 +187,8 @@ class Endpoint : private Pauses::Reader {
   virtual bool busy() const { return false; }
 
   // ---- Life cycle.
-  void close(proto::CloseReason reason);
+  // `is_abandoned`: the reactor never turns again. The endpoint only becomes closing(), keeps its subscriptions, and tells nobody.
+  void close(proto::CloseReason reason, bool is_abandoned = false);
   bool closing() const { return closing_; }
   // Lame duck has begun: tells the client. False: it does not understand that, or not yet.
   virtual bool send_lame_duck() { return false; }

@@ -71,8 +71,8 @@ class LocalClients {
 // Serves the subscriptions to one kind of ServedSubject on one reactor. Called on its thread.
 //
 // It sends by ServedSubscriptions::send_to() or Endpoint::deliver(), from a timer or a posted task, and never inside
-// begin(), end(), on_rights() or on_room(). Sending may call end() for any subscription. When the reactor is destroyed,
-// endpoints go first, and end() may not be called for them.
+// begin(), end(), on_rights() or on_room(). Sending may call end() for any subscription. The reactor destroys it
+// after the endpoints.
 class SubscriptionService {
  public:
   virtual ~SubscriptionService() = default;

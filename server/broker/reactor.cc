@@ -43,7 +43,10 @@ Reactor::Reactor(Broker& broker, uint16_t index, uint32_t reactors, std::functio
     mailbox_.limit_bytes(sizes::kMail.within(broker.memory.limit(), INT32_MAX, reactors));
 }
 
-Reactor::~Reactor() = default;
+// The endpoints go first, because their destructors use the members, and may look for each other.
+Reactor::~Reactor() {
+  for (auto& endpoint : slots_) endpoint.reset();
+}
 
 void Reactor::take_settings() {
   const std::shared_ptr<const Settings> before = std::exchange(settings_, broker_.settings());
@@ -292,6 +295,14 @@ void Reactor::close_all(proto::CloseReason reason) {
     local_clients_->shut();
   for (size_t i = 0; i < slots_.size(); ++i)
     if (slots_[i] != nullptr) slots_[i]->close(reason);
+}
+
+// All must be closing first: the end of a subscription notifies links, and destroys callbacks, which may use other clients.
+void Reactor::abandon_endpoints() {
+  for (const auto& endpoint : slots_)
+    if (endpoint != nullptr) endpoint->close(proto::CloseReason::server_shutdown, true);
+  for (size_t i = 0; i < slots_.size(); ++i)
+    if (slots_[i] != nullptr) slots_[i]->drop_subscriptions();
 }
 
 void Reactor::remember_closed(const Endpoint& endpoint) {

@@ -138,6 +138,8 @@ class Reactor {
   void close_clients();
   // Closes every connection; the reactor is idle once connection_count() is 0.
   void close_all(proto::CloseReason reason);
+  // For a reactor that never turns again, instead of close_all(). Afterwards no endpoint sends, receives or subscribes.
+  void abandon_endpoints();
   size_t connection_count() const { return open_; }
   // Without the server's own: by which new ones are placed.
   size_t client_count() const { return open_ - own_; }
@@ -299,6 +301,19 @@ class Reactor {
   uint32_t generation_ = 0;
   bool asleep_ = true;  // and so not in the epoch, until the first turn
   net::TimerHeap timers_;
+  // These outlive the members below, whose destructors may look for an endpoint.
+  std::vector<std::unique_ptr<Endpoint>> slots_;
+  std::vector<uint64_t> cids_;  // by slot, of who is or was there
+  std::vector<uint32_t> free_slots_;
+  std::vector<Endpoint*> due_workers_, working_;  // for the next turn, and of this one
+  std::vector<Endpoint*> dirty_, flushing_;
+  std::vector<Origin> congested_;
+  std::vector<uint32_t> graveyard_;
+  struct Departed {
+    Origin client;
+    proto::CloseReason reason;
+  };
+  std::vector<Departed> departed_;  // the oldest first
   MemoryGuard memory_;
   ReadArea read_area_{slabs()};
   SharedText shared_text_{slabs()};
@@ -314,18 +329,6 @@ class Reactor {
   std::unique_ptr<LocalClients> local_clients_;
   std::array<std::unique_ptr<SubscriptionService>, 2> services_;
   EventQueue events_;
-  std::vector<std::unique_ptr<Endpoint>> slots_;
-  std::vector<uint64_t> cids_;  // by slot, of who is or was there
-  std::vector<uint32_t> free_slots_;
-  std::vector<Endpoint*> due_workers_, working_;  // for the next turn, and of this one
-  std::vector<Endpoint*> dirty_, flushing_;
-  std::vector<Origin> congested_;
-  std::vector<uint32_t> graveyard_;
-  struct Departed {
-    Origin client;
-    proto::CloseReason reason;
-  };
-  std::vector<Departed> departed_;  // the oldest first
   size_t closing_work_ = 0;  // of this turn; dropping one subscription counts 1
   size_t open_ = 0, own_ = 0;
   RequestRefusal refusal_;

@@ -41,6 +41,15 @@ if get_option('jetstream')
     dependencies: [server, test_main, test_support, threads, libuv], override_options: light,
     cpp_args: coroutine_args + (cxx.has_header('asio.hpp') ? ['-DPIPIT_TEST_ASIO'] : [])),
     suite: ['fast', 'threads'], timeout: 240)
+  has_all_parts = get_option('websocket')
+  foreach part, is_built : has_part
+    has_all_parts = has_all_parts and is_built
+  endforeach
+  if has_all_parts
+    test('destroyed servers', executable('destroy_test', 'destroy_test.cc', include_directories: build_root,
+      dependencies: [server, test_main, test_support, threads, libuv, tls_client], override_options: light),
+      suite: ['fast', 'quick', 'threads'], timeout: 240)
+  endif
   host_tests = executable('host_tests', 'guest_test.cc', 'own_client_test.cc',
     'callback_lifetime_test.cc', 'slow_callbacks_test.cc', 'sync_subscription_test.cc', 'client_queues_test.cc', 'host_options_test.cc',
     'call_forms_test.cc', 'no_wait_test.cc',

@@ -10,7 +10,6 @@
 #include <charconv>
 #include <chrono>
 #include <cstdint>
-#include <cstdlib>
 #include <deque>
 #include <functional>
 #include <memory>
@@ -24,6 +23,7 @@
 
 #include "pipit/jetstream.h"
 #include "tests/embed/host.h"
+#include "tests/embed/seeds.h"
 #include "tests/support/latch.h"
 #include "tests/support/tcp_client.h"
 #include "tests/support/temp_dir.h"
@@ -583,18 +583,8 @@ class Program {
   JetStream js_{*owner_, kHostPatience};
 };
 
-uint32_t number_from_environment(const char* name, uint32_t usual) {
-  const char* const text = std::getenv(name);  // NOLINT(concurrency-mt-unsafe)
-  return text == nullptr ? usual : static_cast<uint32_t>(std::stoul(text));
-}
-
 void play_all(Mode mode) {
-  const uint32_t first = number_from_environment("PIPIT_TEST_FIRST_SEED", 1);
-  const uint32_t count = number_from_environment("PIPIT_TEST_SEEDS", 3);
-  for (uint32_t seed = first; seed < first + count; ++seed) {
-    INFO("seed ", seed);
-    Program(mode, seed).play();
-  }
+  for_each_seed(3, [mode](uint32_t seed) { Program(mode, seed).play(); });
 }
 
 TEST_CASE("random programs over a socket") { play_all(Mode::socket); }
