@@ -9,6 +9,11 @@ namespace {
 constexpr bool is_pwc(std::string_view token) { return token.size() == 1 && token[0] == '*'; }
 constexpr bool is_fwc(std::string_view token) { return token.size() == 1 && token[0] == '>'; }
 
+bool has_empty_token(std::string_view subject) {
+  return subject.empty() || subject.front() == '.' || subject.back() == '.' ||
+         subject.find("..") != subject.npos;
+}
+
 // Takes the tokens off a subject, front first.
 class Cursor {
  public:
@@ -28,10 +33,6 @@ class Cursor {
   bool rest_has_empty_token() const { return !done_ && has_empty_token(rest_); }
 
  private:
-  static bool has_empty_token(std::string_view subject) {
-    return subject.empty() || subject.front() == '.' || subject.back() == '.' ||
-           subject.find("..") != subject.npos;
-  }
   std::string_view rest_;
   bool done_ = false;
 };
@@ -94,15 +95,20 @@ uint32_t count_tokens(std::string_view subject) {
 }
 
 bool matches(std::string_view pattern, std::string_view subject) {
-  Cursor p(pattern), s(subject);
-  while (!p.done() && !s.done()) {
-    const std::string_view want = p.take();
-    const std::string_view token = s.take();
-    if (want.empty() || token.empty()) return false;
-    if (is_fwc(want)) return p.done() && !s.rest_has_empty_token();
-    if (!is_pwc(want) && want != token) return false;
+  const char *p = pattern.data(), *s = subject.data();
+  const char *const p_end = p + pattern.size(), *const s_end = s + subject.size();
+  for (;; ++p, ++s) {  // a token of each
+    if (p == p_end || s == s_end || *p == '.' || *s == '.') return false;
+    if (*p == '>' && p + 1 == p_end) return !has_empty_token({s, s_end});
+    if ((*p == '*' || *p == '>') && (p + 1 == p_end || p[1] == '.')) {
+      if (*p++ == '>') return false;
+      while (s != s_end && *s != '.') ++s;
+    }
+    for (; p != p_end && *p != '.'; ++p, ++s)
+      if (s == s_end || *s != *p) return false;
+    if (p == p_end || s == s_end) return p == p_end && s == s_end;
+    if (*s != '.') return false;
   }
-  return p.done() && s.done();
 }
 
 bool collide(std::string_view a, std::string_view b) {

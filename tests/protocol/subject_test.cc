@@ -175,6 +175,17 @@ TEST_CASE("matching is that of a naive matcher") {
   CHECK(matched > 300);
 }
 
+TEST_CASE("tokens that only begin like a wildcard, or like each other, do not match") {
+  const auto texts = all_subjects({"a", "ab", "*", ">", "*a", ">a", "a*"}, 2);
+  for (const std::string& pattern : texts) {
+    CAPTURE(pattern);
+    for (const std::string& subject : texts) {
+      CAPTURE(subject);
+      CHECK(matches(pattern, subject) == matches_naively(split(pattern), split(subject)));
+    }
+  }
+}
+
 TEST_CASE("matching compares bytes, not letters, and needs a token for '>'") {
   CHECK(matches("foo.>", "foo.bar.baz"));
   CHECK_FALSE(matches("foo.>", "foo"));
