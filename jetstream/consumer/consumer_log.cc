@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <map>
 #include <optional>
+#include <unordered_map>
 #include <utility>
 
 #include "jetstream/config/consumer_config_json.h"
@@ -269,7 +270,11 @@ std::vector<ConsumerLog::Remembered> ConsumerLog::recover(Damage* damage,
     Remembered all;
     uint64_t whole = 0, next = 1;  // the sequence of the whole state, and the next change's number
   };
-  std::map<std::string, Found, std::less<>> found;
+  struct NameHash {
+    using is_transparent = void;
+    size_t operator()(std::string_view name) const { return std::hash<std::string_view>()(name); }
+  };
+  std::unordered_map<std::string, Found, NameHash, std::equal_to<>> found;
   Damage seen;
   const auto take_whole = [&](const auto& message) {
     const std::string name(message.subject);
@@ -324,12 +329,17 @@ std::vector<ConsumerLog::Remembered> ConsumerLog::recover(Damage* damage,
     if (damage != nullptr) damage->unread = std::move(seen.unread);
     return {};
   }
+  std::map<std::string_view, Found*> by_name;
+  for (auto& [name, one] : found) by_name.emplace(name, &one);
   std::vector<Remembered> all;
-  for (auto& [name, one] : found) {
-    if (const auto copy = copied.extract(name); copy.empty() || copy.mapped() != one.whole)
+  for (const auto& [name, each] : by_name) {
+    Found& one = *each;
+    if (const auto copy = copied.extract(one.all.config.name);
+        copy.empty() || copy.mapped() != one.whole)
       if (const auto whole = store_.read(id_, one.whole); whole.is_found())
         store_.set_copy(id_, whole.value());
     one.all.whole = one.whole;
+    (void)one.all.state.take_changes();
     all.push_back(std::move(one.all));
   }
   if (seen.fault.empty())

@@ -92,6 +92,7 @@ std::optional<DeliveryState::PendingMap::iterator> DeliveryState::find(uint64_t 
 
 void DeliveryState::note(char what, uint64_t seq, Instant at) {
   std::string& changes = open_.make().changes;
+  if (is_applying_) return;
   changes.push_back(what);
   put_signed(changes, static_cast<int64_t>(delivered_.stream - seq));
   if (has_time(what)) put_signed(changes, clock_->date_of(at) / kMillisNs);
@@ -438,7 +439,9 @@ size_t DeliveryState::memory_bytes() const {
 
 bool DeliveryState::apply(std::string_view changes) {
   VarintReader reader(changes);
-  while (!reader.at_end()) {
+  bool is_known = true;
+  is_applying_ = true;
+  while (is_known && !reader.at_end()) {
     const char what = reader.take();
     if (what == kTold) {
       delivered_.consumer = reader.number();
@@ -476,12 +479,11 @@ bool DeliveryState::apply(std::string_view changes) {
         exceed(seq);
         break;
       default:
-        drop_changes();
-        return false;
+        is_known = false;
     }
   }
-  drop_changes();
-  return reader.ok();
+  is_applying_ = has_told_ = false;
+  return is_known && reader.ok();
 }
 
 }  // namespace pipit::js

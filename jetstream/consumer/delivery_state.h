@@ -199,7 +199,8 @@ class DeliveryState {
   std::string encode() const;
   size_t encoded_bytes() const;
   // decode() replaces the state, and apply() adds changes. Both return false for invalid input;
-  // decode() then changes nothing, and apply() keeps the changes before the error.
+  // decode() then changes nothing, and apply() keeps the changes before the error. apply() requires
+  // !has_changed(), and keeps memory for its next call until take_changes().
   bool decode(std::string_view text);
   bool apply(std::string_view changes);
 
@@ -280,7 +281,8 @@ class DeliveryState {
   Lazy<Repeats> repeats_;
   AckPolicy policy_;
   bool tracks_ended_ = false;
-  bool has_told_ = false;  // with the ack policy `none`: the position has changed
+  bool is_applying_ = false;  // apply() runs, and its changes are stored already
+  bool has_told_ = false;     // with the ack policy `none`: the position has changed
 };
 
 }  // namespace pipit::js

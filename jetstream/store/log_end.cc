@@ -106,7 +106,7 @@ LogEnd find_log_end(FileWindow& bytes, const Segment& active, const std::optiona
                   bytes.size() >= active.capacity;
   if (!end.is_intact) return end;
   if (header.boot != 0 && header.boot == boot) {
-    end.cut = cut_batch(bytes, header, verify);
+    if (!end.seen.has_whole_tail) end.cut = cut_batch(bytes, header, verify);
     if (end.cut && mark && mark->number >= end.cut->number) end.cut.reset();  // it was whole once
     return end;
   }

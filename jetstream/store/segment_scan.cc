@@ -204,6 +204,7 @@ SegmentSurvey survey(FileWindow& bytes, const SegmentFormat& format, uint32_t sy
     group.found.insert(record.seq);
     if (group.found.size() == group.last - record.group_first + 1) groups.erase(group_of(record));
   }
+  seen.has_whole_tail = scan.whole_tail();
   for (const auto& [name, group] : groups) {
     if (group.batch <= seen.synced) continue;
     uint64_t seq = name.second;

@@ -76,7 +76,8 @@ using GroupName = std::pair<uint32_t, uint64_t>;  // stream, first sequence
 
 // A summary of the whole segment, needed before its records are applied.
 struct SegmentSurvey {
-  uint32_t synced = 0;  // the last batch that is known to have been on the disk
+  uint32_t synced = 0;          // the last batch that is known to have been on the disk
+  bool has_whole_tail = false;  // the last batch is complete
   // Groups of which a crash left only a part. One that was on the disk before the last batch was
   // written was whole, and is only damaged: its other messages stay.
   std::set<GroupName> torn;

@@ -7,6 +7,7 @@
 #include <random>
 #include <set>
 #include <type_traits>
+#include <vector>
 
 #include "jetstream/store/varint.h"
 
@@ -327,7 +328,8 @@ TEST_CASE("random walks: as the model has it, and as it was after each restart")
       return std::uniform_int_distribution<uint64_t>(0, n - 1)(random);
     };
     DeliveryState state(AckPolicy::explicitly, 1);
-    std::string whole = state.encode(), changes;
+    std::string whole = state.encode();
+    std::vector<std::string> changes;
     const ConsumerConfig config = waits(kSecond);
     std::vector<DeliveryState::Exceeded> exceeded;
     Model model;
@@ -367,7 +369,7 @@ TEST_CASE("random walks: as the model has it, and as it was after each restart")
             ++model.deliveries[*seq];
           }
       }
-      changes += state.take_changes();
+      changes.push_back(state.take_changes());
       REQUIRE(state.pending().size() == model.waiting.size());
       CHECK(state.delivered().stream == model.last);
       CHECK(state.ack_floor().stream <=
@@ -379,7 +381,8 @@ TEST_CASE("random walks: as the model has it, and as it was after each restart")
       if (!anew && step % 8 != 0) continue;
       DeliveryState again(AckPolicy::explicitly, 1);
       REQUIRE(again.decode(whole));
-      REQUIRE(again.apply(changes));
+      for (const std::string& each : changes) REQUIRE(again.apply(each));
+      CHECK_FALSE(again.has_changed());
       if (is_noted) REQUIRE(again.encode() == state.encode());
       if (!anew) continue;
       whole = state.encode();

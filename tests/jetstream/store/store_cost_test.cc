@@ -189,6 +189,24 @@ TEST_CASE_FIXTURE(Fixture, "a pattern's last message is looked for among what is
   CHECK(last() == 2005);
 }
 
+TEST_CASE_FIXTURE(Fixture, "a start after a kill reads its segment three times, and syncs it") {
+  options.segment_bytes = options.first_segment_bytes = 1U << 20;
+  options.sync_always = false;
+  open(1);
+  const uint64_t syncs = vfs.syncs;
+  fill(4000, 100);
+  REQUIRE(vfs.syncs == syncs);
+  disk.kill();
+  vfs.forget_reads();
+  reopen();
+  CHECK(vfs.bytes_read < options.segment_bytes * 7 / 2);
+  // Readers may have seen these messages now, so a power cut must not take them.
+  REQUIRE(store->state(ids[0]).value().messages == 4000);
+  disk.power_cut();
+  reopen();
+  for (uint64_t seq = 1; seq <= 4000; ++seq) REQUIRE(store->read(ids[0], seq).is_found());
+}
+
 TEST_CASE_FIXTURE(Fixture, "after a few deletions not all subjects are counted again") {
   options.segment_bytes = 256u << 10;
   options.cache_bytes = 8 * BlockCache::kBlock;  // every look at an index is seen
