@@ -59,6 +59,16 @@ Result<std::string> Index::subject_of(const IndexEntry& entry) {
   return text(found.value());
 }
 
+Result<void> Index::rows_at(std::span<const uint32_t> numbers, std::span<SubjectRow> into) {
+  PIPIT_ASSERT(into.size() == numbers.size());
+  for (size_t i = 0; i < numbers.size(); ++i) {
+    auto found = row(numbers[i]);
+    if (!found) return found.take_error();
+    into[i] = found.value();
+  }
+  return {};
+}
+
 Result<uint32_t> Index::lower_bound(uint64_t seq) {
   uint32_t low = 0, high = size();
   if (high == 0) return 0u;

@@ -101,7 +101,9 @@ class Index {
   virtual Result<SubjectRow> row(uint32_t subject) = 0;
   // Some rows from `subject` on, at most what fits; 0: there are none.
   virtual Result<size_t> rows(uint32_t subject, std::span<SubjectRow> into) = 0;
-  // The same, with the sequences of their newest entries.
+  // Reads the rows with these numbers, fastest if they ascend. Requires: `into` has their size.
+  virtual Result<void> rows_at(std::span<const uint32_t> numbers, std::span<SubjectRow> into);
+  // Like rows(), with the sequences of their newest entries.
   virtual Result<size_t> newest_of_rows(uint32_t subject, std::span<NewestOfRow> into) = 0;
   // No row before this one has `hash` or a higher one. Only an index file has its rows sorted by hash.
   virtual Result<uint32_t> first_row_from([[maybe_unused]] uint64_t hash) { return 0U; }

@@ -159,6 +159,22 @@ class IndexFile::DiskIndex final : public Index {
     }));
     return count;
   }
+  Result<void> rows_at(std::span<const uint32_t> numbers, std::span<SubjectRow> into) override {
+    ReadMeter::count_items(numbers.size());
+    Items bytes;
+    uint32_t first = 0, count = 0;  // the rows in `bytes`
+    for (size_t i = 0; i < numbers.size(); ++i) {
+      const uint32_t number = numbers[i];
+      if (number >= subjects()) return damaged();
+      if (number < first || number - first >= count) {
+        first = number;
+        count = std::min(rows_beside(number).second, subjects()) - first;
+        PIPIT_TRY(read_items(kRows, first, count, bytes));
+      }
+      into[i] = with_prefix(decode<StoredRow>(kRows, bytes, number - first, number));
+    }
+    return {};
+  }
   Result<size_t> newest_of_rows(uint32_t subject, std::span<NewestOfRow> into) override {
     if (subject >= subjects()) return size_t{0};
     const size_t count = std::min<size_t>(into.size(), subjects() - subject);

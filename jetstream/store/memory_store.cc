@@ -436,6 +436,7 @@ Result<uint64_t> MemoryStore::find_last_match_now(StreamId id, const SubjectFilt
   auto newest = stream->look_back(filter, {known.through + 1, stream->last_seq}, kLookedAtMost);
   // Else the one that was known, or what is before it if it went.
   if (newest == uint64_t{0}) newest = stream->look_back(filter, {1, known.newest}, kLookedAtMost);
+  if (!newest) newest = stream->newest_if_few(filter);
   if (!newest) return Error{Errc::timeout, 0, "store", "the search would take too long"};
   stream->remember(filter, {*newest, stream->last_seq});
   return *newest;

@@ -1,6 +1,7 @@
 #include "jetstream/store/memory_stream.h"
 
 #include <algorithm>
+#include <array>
 #include <cstring>
 #include <deque>
 #include <iterator>
@@ -12,7 +13,6 @@
 namespace pipit::js::store {
 namespace {
 
-constexpr size_t kLookedAtOnce = 1024;   // messages, or subjects
 constexpr int kSubjectsLookedAt = 4096;  // subjects and messages
 constexpr size_t kFoundAtOnce = 16;      // of a subject, which may lie far apart
 constexpr size_t kNodeOverhead = 64;     // of an entry of a map, and its texts
@@ -20,6 +20,25 @@ constexpr size_t kNodeOverhead = 64;     // of an entry of a map, and its texts
 bool is_wanted(const SubjectFilter& filter, std::string_view subject) {
   return !filter.matches || filter.matches(subject);
 }
+
+// Caches what a filter says of recent subjects, by the addresses of their texts. No subject may be removed meanwhile.
+class SubjectVerdicts {
+ public:
+  explicit SubjectVerdicts(const SubjectFilter& filter) : filter_(filter) {}
+
+  bool takes(std::string_view subject) {
+    const uint64_t address = reinterpret_cast<uintptr_t>(subject.data());
+    const auto slot = static_cast<uint8_t>(address * 0x9E3779B97F4A7C15 >> 56);
+    if (std::exchange(texts_[slot], subject.data()) != subject.data())
+      verdicts_[slot] = filter_.matches(subject);
+    return verdicts_[slot];
+  }
+
+ private:
+  const SubjectFilter& filter_;
+  std::array<const char*, 256> texts_{};
+  std::array<bool, 256> verdicts_{};
+};
 
 // No subject between `subject` and the result matches `pattern`: after `chat.a.7`, `chat.*.pinned` can match `chat.a.pinned`,
 // and after that `chat.a/`, which follows all of `chat.a.`. Empty if `subject` may match. Nothing if no later subject can.
@@ -297,17 +316,13 @@ bool MemoryStream::list_more(const SubjectFilter& filter, Listing& listing) cons
   if (!filter.subjects.empty() && !std::exchange(listing.knows_subjects, true) &&
       list_by_subjects(filter, {}, listing))
     return false;
-  std::unordered_map<const void*, bool> verdicts;  // of subjects, none of which goes meanwhile
+  SubjectVerdicts verdicts(filter);
   const size_t before = listing.found.size();
   auto at = messages.lower_bound(listing.from);
   for (size_t looked = 0; looked < kLookedAtOnce; ++looked, ++at) {
     if (at == messages.end() || at->first > listing.through) return false;
     listing.from = at->first + 1;
-    if (filter.matches) {
-      const auto [verdict, is_new] = verdicts.try_emplace(at->second.subject);
-      if (is_new) verdict->second = filter.matches(at->second.subject->first);
-      if (!verdict->second) continue;
-    }
+    if (filter.matches && !verdicts.takes(at->second.subject->first)) continue;
     if (filter.visit != nullptr) (*filter.visit)(at->first, at->second.subject->first);
     if (!add(at->first)) return false;
   }
@@ -379,7 +394,7 @@ bool MemoryStream::may_match(std::string_view patterns, std::string_view subject
 
 std::optional<std::string> MemoryStream::visit_some(
     const SubjectFilter& filter, std::string_view from,
-    const std::function<void(std::string_view, const Subject&)>& visit) const {
+    const std::function<void(std::string_view, const Subject&)>& visit, size_t most) const {
   if (!filter.literal.empty()) {
     if (const Subject* const subject = find(filter.literal)) visit(filter.literal, *subject);
     return {};
@@ -388,14 +403,14 @@ std::optional<std::string> MemoryStream::visit_some(
     size_t named = 0;
     for (auto each = std::ranges::lower_bound(filter.subjects, from); each != filter.subjects.end();
          ++each) {
-      if (named++ == kLookedAtOnce) return std::string(*each);
+      if (named++ == most) return std::string(*each);
       if (const Subject* const subject = find(*each)) visit(*each, *subject);
     }
     return {};
   }
   auto at = subjects.lower_bound(std::max(from, filter.prefix));
   for (size_t looked = 0; at != subjects.end() && at->first.starts_with(filter.prefix);) {
-    if (looked++ == kLookedAtOnce) return std::string(at->first);
+    if (looked++ == most) return std::string(at->first);
     const auto& [text, subject] = *at;
     if (pass_subject(filter.patterns, at) && is_wanted(filter, text)) visit(text, subject);
   }
@@ -408,9 +423,20 @@ std::optional<uint64_t> MemoryStream::look_back(const SubjectFilter& filter, Seq
   for (size_t looked = 0; at != messages.begin(); ++looked) {
     if ((--at)->first < range.first) break;
     if (looked == most) return {};
-    if (is_wanted(filter, at->second.subject->first)) return at->first;
+    const std::string_view subject = at->second.subject->first;
+    if (subject.starts_with(filter.prefix) && is_wanted(filter, subject)) return at->first;
   }
   return 0;
+}
+
+std::optional<uint64_t> MemoryStream::newest_if_few(const SubjectFilter& filter) const {
+  constexpr size_t kMaxSubjects = 256;
+  if (filter.prefix.empty() && filter.patterns.empty()) return {};
+  uint64_t newest = 0;
+  const auto visit = [&newest](std::string_view, const Subject& subject) {
+    newest = std::max(newest, subject.last);
+  };
+  return visit_some(filter, {}, visit, kMaxSubjects) ? std::nullopt : std::optional(newest);
 }
 
 void MemoryStream::remember(const SubjectFilter& filter, const LastMatch& match) {

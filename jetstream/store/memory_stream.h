@@ -117,14 +117,18 @@ class MemoryStream {
   };
   // False: that was all.
   bool list_more(const SubjectFilter& filter, Listing& listing) const;
-  // Some subjects that the filter takes, from `from` on. The one to go on with; nothing: that was all.
+  static constexpr size_t kLookedAtOnce = 1024;  // messages, or subjects
+  // Visits the matching ones of `most` subjects from `from` on. Returns the one to go on with; nothing: that was all.
   std::optional<std::string> visit_some(
       const SubjectFilter& filter, std::string_view from,
-      const std::function<void(std::string_view, const Subject&)>& visit) const;
+      const std::function<void(std::string_view, const Subject&)>& visit,
+      size_t most = kLookedAtOnce) const;
   // The newest message in a range that the filter takes; 0: there is none. Looks at `most` messages;
   // nothing: it would take more to find out.
   std::optional<uint64_t> look_back(const SubjectFilter& filter, SequenceRange range,
                                     size_t most) const;
+  // The same for the whole stream, by the subjects. Nothing: the filter's hints leave too many of them.
+  std::optional<uint64_t> newest_if_few(const SubjectFilter& filter) const;
   // Results of look_back() by the name of the filter: the newest message up to `through`.
   struct LastMatch {
     uint64_t newest = 0, through = 0;

@@ -15,7 +15,7 @@ store_cold = files('check.cc', 'checkpoint.cc', 'definition_copies.cc', 'definit
   'part_memory.cc', 'prefetch.cc', 'recovery.cc', 'scrub.cc', 'segment_copy.cc', 'stream_list.cc', 'tidy.cc',
   'external_sort.cc', 'index_builder.cc', 'index_sort.cc', 'bad_blocks.cc', 'write_health.cc',
   'compaction.cc', 'folder_audit.cc', 'id_space.cc', 'kept_bytes.cc', 'lineage.cc', 'loss_record.cc', 'salvage.cc', 'salvage_search.cc',
-  'accepted_losses.cc', 'log_end.cc',
+  'accepted_losses.cc', 'log_end.cc', 'row_search.cc',
   'block_erasure.cc', 'commits.cc', 'disk_pressure.cc', 'restored_ranges.cc', 'segment_insert.cc', 'unfinished_erasures.cc')
 store_lib = static_library('pipit_store', store_sources, kwargs: folder_library,
   cpp_args: ['-Wconversion'], override_options: one_part + no_exceptions + busy,

@@ -1,6 +1,7 @@
 #include "jetstream/store/part_scan.h"
 
 #include <algorithm>
+#include <utility>
 
 namespace pipit::js::store {
 namespace {
@@ -13,15 +14,35 @@ Error names_no_subject() {
 
 }  // namespace
 
-Result<void> PartScan::open() {
-  is_open_ = true;
-  rows_.resize(index_.subjects());
-  auto rows = index_.rows(0, rows_);
-  if (!rows) return rows.take_error();
-  rows_.resize(rows.value());
+// Afterwards `rows_` has only the candidates, if there are any.
+Result<void> PartScan::read_rows() {
+  rows_.resize(candidates_ ? candidates_->size() : index_.subjects());
+  if (rows_.empty()) return {};
+  if (candidates_) {
+    PIPIT_TRY(index_.rows_at(*candidates_, rows_));
+  } else {
+    auto rows = index_.rows(0, rows_);
+    if (!rows) return rows.take_error();
+    rows_.resize(rows.value());
+  }
   auto texts = index_.all_texts(rows_);
   if (!texts) return texts.take_error();
   texts_ = std::move(texts).value();
+  return {};
+}
+
+Result<void> PartScan::open() {
+  is_open_ = true;
+  PIPIT_TRY(read_rows());
+  if (candidates_) {
+    const std::vector<SubjectRow> read =
+        std::exchange(rows_, std::vector<SubjectRow>(index_.subjects()));
+    verdicts_.assign(rows_.size(), Verdict::no);
+    for (size_t i = 0; i < read.size(); ++i) {
+      rows_[(*candidates_)[i]] = read[i];
+      verdicts_[(*candidates_)[i]] = Verdict::unknown;
+    }
+  }
   verdicts_.resize(rows_.size());
   auto end = index_.lower_bound(range_.last + 1);
   if (!end) return end.take_error();
@@ -52,17 +73,10 @@ PartScan::Verdict PartScan::judge() {
   return taken ? Verdict::yes : Verdict::no;
 }
 
-void PartScan::limit_to(std::span<const uint32_t> rows) {
-  verdicts_.assign(index_.subjects(), Verdict::no);
-  for (const uint32_t row : rows)
-    if (row < verdicts_.size()) verdicts_[row] = Verdict::unknown;
-}
-
 Result<uint64_t> PartScan::sum_rows() {
-  PIPIT_TRY(open());
+  PIPIT_TRY(read_rows());
   uint64_t sum = 0;
   for (entry_.subject = 0; entry_.subject < rows_.size(); ++entry_.subject) {
-    if (verdicts_[entry_.subject] == Verdict::no) continue;
     if (rows_[entry_.subject].text_at > texts_.size()) return names_no_subject();
     if (judge() == Verdict::yes) sum += rows_[entry_.subject].count;
   }

@@ -7,6 +7,7 @@
 #include <pipit/result.h>
 
 #include <cstdint>
+#include <optional>
 #include <span>
 #include <string>
 #include <string_view>
@@ -22,9 +23,9 @@ class PartScan {
            View view)
       : part_(part), index_(index), filter_(filter), range_(range), view_(view) {}
 
-  // Tests only the subjects of these rows against the filter. Call it first.
-  void limit_to(std::span<const uint32_t> rows);
-  // Counts the matching entries of the whole index, including deleted ones, without reading them.
+  // Reads and tests only the subjects of these distinct rows, which outlive this. Call it first.
+  void limit_to(std::span<const uint32_t> rows) { candidates_ = rows; }
+  // Counts the matching entries of the whole index, including deleted ones, without reading them. Do not call next() afterwards.
   Result<uint64_t> sum_rows();
 
   // Advances to the next message. Returns false at the end.
@@ -37,6 +38,7 @@ class PartScan {
  private:
   enum class Verdict : uint8_t { unknown, no, yes };
 
+  Result<void> read_rows();
   Result<void> open();
   Result<void> read_more();
   Verdict judge();
@@ -47,6 +49,7 @@ class PartScan {
   const SequenceRange range_;
   const View view_;
   bool is_open_ = false;
+  std::optional<std::span<const uint32_t>> candidates_;  // nothing: all rows
   std::vector<SubjectRow> rows_;
   std::string texts_;
   std::vector<Verdict> verdicts_;    // by row

@@ -4,6 +4,7 @@
 
 #include "jetstream/store/file_store.h"
 #include "jetstream/store/refusals.h"
+#include "jetstream/store/row_search.h"
 #include "jetstream/store/subject_limit.h"
 
 namespace pipit::js::store {
@@ -338,6 +339,7 @@ Result<std::optional<uint64_t>> FileStore::look_back(StreamId id, const SubjectF
       if (!row) return row.take_error();
       auto text = index.text(row.value());
       if (!text) return text.take_error();
+      if (!text.value().starts_with(filter.prefix)) continue;
       if (!filter.matches || filter.matches(text.value())) {
         newest = seq;
         return false;
@@ -362,7 +364,7 @@ void FileStore::remember(StreamId id, const SubjectFilter& filter, const Stream:
 // A reactor asks, for each publish that expects a pattern's last sequence.
 Result<uint64_t> FileStore::find_last_match_near(StreamId id, const SubjectFilter& filter,
                                                  Patience patience) {
-  constexpr size_t kLookedAtMost = 512;  // messages
+  constexpr size_t kLookedAtMost = 512, kBeforeRows = 32;  // messages
   Stream::LastMatch before, now;
   {
     const std::lock_guard lock(mutex_);
@@ -375,10 +377,25 @@ Result<uint64_t> FileStore::find_last_match_near(StreamId id, const SubjectFilte
         found != known.end() && found->second.taken_back == taken_back_)
       before = found->second;
   }
-  auto newest = look_back(id, filter, {before.through + 1, now.through}, kLookedAtMost, patience);
+  const auto newest_in = [&](SequenceRange range) -> Result<std::optional<uint64_t>> {
+    const bool has_hints = !filter.prefix.empty() || !filter.patterns.empty();
+    if (has_hints && range.last >= range.first + kLookedAtMost) {
+      auto at_end = look_back(id, filter, range, kBeforeRows, patience);
+      if (!at_end || at_end.value()) return at_end;
+      RowSearch rows(filter, range, tokens_, id, patience);
+      const auto look = [&rows](const Part& part, Index& index) {
+        return rows.search(part, index);
+      };
+      auto searched = look_through(id, range.last, Way::backwards, look, {}, patience);
+      if (searched && rows.newest()) return rows.newest();
+      // Without a wait, the newest messages may still be readable where the rows are not.
+      if (!searched && patience == Patience::wait) return searched.take_error();
+    }
+    return look_back(id, filter, range, kLookedAtMost, patience);
+  };
+  auto newest = newest_in({before.through + 1, now.through});
   // Else the one that was known, or what is before it if it went.
-  if (newest && newest.value() == uint64_t{0})
-    newest = look_back(id, filter, {1, before.newest}, kLookedAtMost, patience);
+  if (newest && newest.value() == uint64_t{0}) newest = newest_in({1, before.newest});
   if (!newest) return newest.take_error();
   if (!newest.value()) return Error{Errc::timeout, 0, "store", "the search would take too long"};
   now.newest = *newest.value();

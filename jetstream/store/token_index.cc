@@ -14,6 +14,14 @@ constexpr size_t kTokenIndexOverhead = 256;  // bytes
 
 uint16_t hash_token(std::string_view token) { return static_cast<uint16_t>(hash_subject(token)); }
 
+// Like find(), whose call costs more than a few comparisons where the byte is frequent.
+size_t find_byte(std::string_view column, char byte, size_t from) {
+  constexpr size_t kNear = 8;
+  for (const size_t end = std::min(from + kNear, column.size()); from < end; ++from)
+    if (column[from] == byte) return from;
+  return column.find(byte, from);
+}
+
 // Calls `visit` with the position and the text of each of the first tokens. Returns their number.
 template <class Visit>
 size_t visit_tokens(std::string_view subject, const Visit& visit) {
@@ -109,7 +117,7 @@ bool Candidates::has(uint32_t row) const {
 // the byte, so the rarest byte sets the pace.
 uint32_t Candidates::next(const std::vector<Wanted>& wanted, size_t row) const {
   for (size_t agreed = 0; agreed < wanted.size() && row < columns_->rows;) {
-    const size_t found = wanted[agreed].column.find(wanted[agreed].byte, row);
+    const size_t found = find_byte(wanted[agreed].column, wanted[agreed].byte, row);
     agreed = found == row || agreed == 0 ? agreed + 1 : 0;
     row = found;
   }

@@ -14,6 +14,7 @@
 #include "jetstream/setup/pattern_set.h"
 #include "jetstream/store/file_store.h"
 #include "jetstream/store/memory_store.h"
+#include "jetstream/store/read_meter.h"
 #include "jetstream/store/segment_files.h"
 #include "protocol/subject.h"
 #include "tests/jetstream/store/store_fixture.h"
@@ -270,6 +271,124 @@ TEST_CASE("a search in slices looks at few subjects in memory, and has what was 
   CHECK(search("chat.*.rare") == Seqs{1, 2, 3});
   CHECK(chat.asked < 10);
   CHECK(search("chat.*.17") == Seqs{18});
+}
+
+// A stream with a few messages for each of many customers, which changes at random.
+struct Customers : Chat {
+  static constexpr uint64_t kCustomers = 400;
+  std::mt19937_64 random{};
+  int quick_and_far = 0;  // answers without a wait that lie beyond the newest 512 messages
+
+  std::string any_customer() { return "s.c" + std::to_string(random() % (kCustomers + 20)); }
+  // Most subjects are long, so that their texts are too many for a search by prefix.
+  void change() {
+    for (uint64_t left = random() % 500; left > 0; --left) {
+      const uint64_t kind = random() % 4;
+      add("s.c" + std::to_string(random() % kCustomers) + ".k" + std::to_string(kind) +
+          (kind > 1 ? '.' + std::string(300, 'x') : ""));
+    }
+    if (random() % 4 > 0) return;
+    std::erase_if(subjects, [this](const auto& each) {
+      return random() % 20 == 0 && store->remove(id, {each.first, each.first}, false).ok();
+    });
+  }
+  Seqs matching(std::string_view pattern) const {
+    Seqs all;
+    for (const auto& [seq, subject] : subjects)
+      if (proto::matches(pattern, subject)) all.push_back(seq);
+    return all;
+  }
+  void check_last() {
+    const std::string customer = any_customer();
+    for (const std::string& pattern : {customer + ".*", customer + ".>", customer + ".k2.*",
+                                       "*" + customer.substr(1) + ".k1", std::string("s.c7.*")}) {
+      CAPTURE(pattern);
+      const Seqs all = matching(pattern);
+      const uint64_t newest = all.empty() ? 0 : all.back();
+      if (const auto quick = store->find_last_match_now(id, filter_of(pattern))) {
+        REQUIRE(quick.value() == newest);
+        quick_and_far += newest != 0 && newest + 1000 < subjects.rbegin()->first;
+      } else {
+        REQUIRE(quick.error().code == Errc::timeout);
+      }
+      REQUIRE(store->find_last_match(id, filter_of(pattern)).value() == newest);
+    }
+  }
+  void check_count() {
+    const std::string pattern = "s.*.k" + std::to_string(random() % 3);
+    CAPTURE(pattern);
+    const Seqs all = matching(pattern);
+    for (const uint64_t from : {uint64_t{1}, random() % (subjects.size() + 1)}) {
+      const Seqs later(std::ranges::lower_bound(all, from), all.end());
+      REQUIRE(store->count(id, filter_of(pattern), from).value().messages == later.size());
+      REQUIRE(store->list(id, filter_of(pattern), from, SIZE_MAX).value() == later);
+    }
+  }
+};
+
+TEST_CASE("counts and last matches in files are those of a naive model") {
+  for (const uint32_t seed : {1U, 2U, 3U}) {
+    CAPTURE(seed);
+    FileChat f(seed * seed * 500);
+    Customers model{f.chat};
+    model.random.seed(seed);
+    for (int step = 0; step < 22; ++step) {
+      model.change();
+      model.check_last();  // it sees uncommitted changes
+      f.settle();
+      if (model.random() % 2 == 0) f.tidy_all();
+      while (f.store->write_an_index()) {
+      }
+      f.vfs.cold = model.random() % 4 == 0;
+      model.check_last();
+      model.check_count();
+    }
+    CHECK(model.quick_and_far > 10);
+  }
+}
+
+TEST_CASE("counts and last matches in memory are those of a naive model") {
+  for (const uint32_t seed : {1U, 2U}) {
+    CAPTURE(seed);
+    SimClock clock;
+    MemoryStore store(clock, counted_bytes);
+    Customers model{{&store}};
+    REQUIRE(store.create_stream("S", {}, 1, model.id).ok());
+    model.random.seed(seed);
+    for (int step = 0; step < 22; ++step) {
+      model.change();
+      model.check_last();
+      model.check_count();
+    }
+    CHECK(model.quick_and_far > 10);
+  }
+}
+
+TEST_CASE("a reactor finds an old message of a prefix, once a worker has indexed many subjects") {
+  FileChat f(100'000);
+  f.fill(12'000);
+  for (const char* user : {"a", "b"}) f.chat.add(std::string("user.") + user + ".name");
+  const uint64_t last = f.chat.subjects.rbegin()->first;
+  f.fill(1000);
+  CHECK(!f.store->find_last_match_now(f.id, filter_of("user.a.>")).ok());
+  CHECK(f.store->find_last_match(f.id, filter_of("user.c.*")).value() == 0);
+  CHECK(f.store->find_last_match_now(f.id, filter_of("user.a.>")).value_or(0) == last - 1);
+  CHECK(f.store->find_last_match_now(f.id, filter_of("user.b.*")).value_or(0) == last);
+}
+
+TEST_CASE("a count in a sealed segment reads only the rows that may match") {
+  FileChat f(8000);
+  for (int i = 0; i < 8010; ++i)
+    f.chat.add("chat." + std::to_string(i) + (i % 4 == 0 ? ".pinned" : ".text"));
+  f.fill(0);
+  f.chat.check({"chat.*.other"}, 1);
+  static size_t items = 0;
+  ReadMeter::observer = [](ReadMeter::Kind, size_t count) { items += count; };
+  items = 0;
+  const auto counted = f.store->count(f.id, filter_of("chat.*.pinned"), 1);
+  ReadMeter::observer = nullptr;
+  CHECK(counted.value().messages == 2003);
+  CHECK(items < 2500);
 }
 
 }  // namespace
