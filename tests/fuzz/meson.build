@@ -33,7 +33,7 @@ foreach name, needs : fuzz_needs
       dependencies: needs, link_args: '-fsanitize=fuzzer')
   endif
 endforeach
-replay = executable('replay', 'replay_all.cc', 'replay_main.cc', include_directories: build_root,
+replay = executable('replay', 'replay_all.cc', 'replay_main.cc', include_directories: build_root, link_with: library_only_libs,
   dependencies: [server_without_tls, tls_of_broker, jetstream, sim_disk, test_support] + (tls_found ? [tls_client] : []),
   override_options: light)
 foreach name, needs : fuzz_needs
