@@ -20,7 +20,17 @@ from tests.docs.markdown import FIRST_LINE_PATH, METRIC, pages
 from tests.docs.sandbox import ROOT, run_inside
 from tests.mqtt.device import Device
 from tests.support.nats_client import NatsClient
-from tests.support.server_process import PATIENCE_S, Skipped, WebSocket, check, connected, equal, genuine_server, tap, wait_until
+from tests.support.server_process import (
+    PATIENCE_S,
+    Skipped,
+    WebSocket,
+    check,
+    connected,
+    equal,
+    genuine_server,
+    tap,
+    wait_until,
+)
 
 PAGES = pages(ROOT)
 OPERATING = PAGES["docs/OPERATING.md"]
