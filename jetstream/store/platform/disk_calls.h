@@ -17,9 +17,12 @@ int allocate_blocks(int file, uint64_t size);
 // the disk, or the system cannot say.
 ptrdiff_t read_cached(int file, std::span<std::byte> into, uint64_t offset);
 
+// True if the environment says that a system call filter allows quota calls. Call it once, at the start.
+bool filter_allows_quotas();
+
 // The bytes that quotas leave to this user and group; UINT64_MAX if there are none, or the system does not tell.
 // Linux is not asked under a system call filter that might kill the process.
-uint64_t left_of_quotas(int folder);
+uint64_t left_of_quotas(int folder, bool is_allowed_by_filter);
 
 // Returns an id that changes with each boot, or an empty string if it is unknown.
 std::string boot_id();

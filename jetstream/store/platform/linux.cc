@@ -55,8 +55,10 @@ ptrdiff_t read_cached(int file, std::span<std::byte> into, uint64_t offset) {
   return errno == EOPNOTSUPP || errno == ENOSYS ? -EAGAIN : -errno;
 }
 
-uint64_t left_of_quotas(int folder) {
-  if (!net::may_make_optional_calls()) return UINT64_MAX;
+bool filter_allows_quotas() { return net::is_call_filter_harmless(); }
+
+uint64_t left_of_quotas(int folder, bool is_allowed_by_filter) {
+  if (!is_allowed_by_filter && net::has_call_filter()) return UINT64_MAX;
   return std::min(left_of_quota(folder, USRQUOTA, ::geteuid()),
                   left_of_quota(folder, GRPQUOTA, ::getegid()));
 }

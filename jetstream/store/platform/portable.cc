@@ -49,6 +49,8 @@ std::string boot_id() { return {}; }
 #endif
 
 ptrdiff_t read_cached(int, std::span<std::byte>, uint64_t) { return -EAGAIN; }
-uint64_t left_of_quotas(int) { return UINT64_MAX; }
+bool filter_allows_quotas() { return false; }
+
+uint64_t left_of_quotas(int, bool) { return UINT64_MAX; }
 
 }  // namespace pipit::js::store

@@ -220,6 +220,7 @@ class PosixVfs final : public DiskVfs {
 
   const int directory_;  // locked, as is the file `lock_` in it
   int lock_ = -1;
+  const bool filter_allows_quotas_ = filter_allows_quotas();
   std::string place_;  // its absolute path; empty: check_place() cannot check this file system
   // What the file system said of `place_` when that was last found to be `directory_`.
   std::optional<std::pair<uint64_t, uint64_t>> place_id_;  // device and inode
@@ -395,7 +396,8 @@ Result<void> PosixVfs::sync_names() {
 Result<uint64_t> PosixVfs::free_bytes() {
   struct statvfs info;
   if (::fstatvfs(directory_, &info) != 0) return os_error("fstatvfs", "the directory");
-  return std::min(uint64_t{info.f_bavail} * info.f_frsize, left_of_quotas(directory_));
+  return std::min(uint64_t{info.f_bavail} * info.f_frsize,
+                  left_of_quotas(directory_, filter_allows_quotas_));
 }
 
 uint64_t system_random() {
