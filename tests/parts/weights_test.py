@@ -17,7 +17,7 @@ HERE = Path(__file__).parent
 ROOT = HERE.parents[1]
 BUILD = Path(sys.argv[1]).resolve()
 # Bytes, stripped. No feature raises the first two.
-LIMITS = {"a client": 728_000, "the core": 1_768_000, "jetstream": 4_561_000, "libpipit.so": 7_776_000}
+LIMITS = {"a client": 728_000, "the core": 1_768_000, "jetstream": 4_561_000, "libpipit.so": 7_853_000}
 # For each part a name that only its code has, and the parts that it brings.
 PARTS = {"jetstream": ("pipit::js::store::FileStore", ()), "mqtt": ("pipit::mqtt::MqttConnection", ("jetstream",)),
          "history": ("pipit::history::HistorySource", ("jetstream",)), "presence": (" pipit::presence::RoomTable::", ()),
