@@ -183,7 +183,8 @@ def accounts_that_claim_too_much():
         jetstream { store_dir: "@DIR@/js", max_file_store: 1000 }
         accounts { A { jetstream { max_file: 600 } }, B { jetstream { max_file: 401 } } }"""
     with ServerProcess(PIPIT, config=config) as server:
-        server.wait_log(r"the sum of the accounts' storage limits exceeds max_file_store \(1000 bytes\)\n")
+        server.wait_log(r"server\.conf:3:\d+: the sum of the accounts' storage limits exceeds max_file_store \(1000 bytes\); "
+                        r"see \S+server\.conf:2:\d+\n")
         equal(server.end()[0], 1)
 
 
