@@ -71,7 +71,9 @@ class Simulation final : public StoreListener {
   void durable(Ticket through) override {
     if (through < durable_ || through > written_) fail("durable() went back or ahead of written()");
     durable_ = through;
-    if (const auto mark = decode_mark(mark_on(vfs_))) synced_[{mark->key, mark->number}] = through;
+    // If the write of the mark has failed, it still names an earlier batch, which keeps its ticket.
+    if (const auto mark = decode_mark(mark_on(vfs_)))
+      synced_.try_emplace({mark->key, mark->number}, through);
   }
   void failed(Ticket from, Ticket, const Error& error) override {
     if (killed_inside()) return;  // nobody is there to be told
