@@ -230,6 +230,9 @@ std::optional<Result<HistoryBatch>> HistoryRead::step(RangeSearch::Now now) {
     }
     auto snapshot = stream_->store->snapshot(stream_->id);
     if (!snapshot) return Result<HistoryBatch>(snapshot.take_error());
+    // This follows the snapshot, so it covers each change in it.
+    if (query_.origin.is_outdated != nullptr && *query_.origin.is_outdated)
+      query_.origin.known_through = 0;
     work_ = std::make_unique<Work>(*stream_, query_, std::move(snapshot).value());
   }
   Result<bool> done = work_->run(now);

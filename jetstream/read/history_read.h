@@ -1,6 +1,7 @@
 // Reads one batch of the history of a subject: its messages after a sequence, or its last ones up to a sequence. It may wait
 // for the disk, so it is for the thread of the DirectReader.
 #pragma once
+#include <atomic>
 #include <cstddef>
 #include <cstdint>
 #include <functional>
@@ -23,6 +24,8 @@ struct OriginRemovals {
   uint64_t first_seq = 0;  // the origin has no message before it
   // If a limit has removed a message up to this sequence, each older message of its subject precedes `first_seq` or has left the copy.
   uint64_t known_through = UINT64_MAX;
+  // May be null. It becomes true before the copy changes in a way that invalidates `known_through`.
+  std::shared_ptr<const std::atomic<bool>> is_outdated = nullptr;
 };
 
 struct HistoryQuery {

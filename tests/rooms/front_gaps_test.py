@@ -182,6 +182,47 @@ def a_lagging_copy_with_rollups(hub: str) -> None:
         wait_until(lambda: not any(name.startswith("read_") for name in site.api("CONSUMER.NAMES.CHAT")["consumers"] or []))
 
 
+def a_scan_removes_the_middle_of_a_room(hub: str) -> None:
+    """After an outage the front compares only its newest messages with the hub. So it deletes those that a limit or a rollup
+    has removed there, and keeps the older ones of the room."""
+    for settings, subject, after_gap in (({"max_msgs_per_subject": 20}, "chat.a", 35), ({"allow_rollup_hdrs": True}, "chat.*", 26)):
+        with Site(BINARY, hub, streams={}, minute_s=60, hub_config=hub_with_rights()) as site:
+            site.create_stream("CHAT", subjects=["chat.*"], storage="memory", **settings)
+            front = small_front(site)
+            client = front.backend()
+            for seq, room in enumerate("ab" * 20, 1):
+                store(site.backend, f"chat.{room}", seq)
+            equal(take_mark(following(front, "AFTER.40+mark", "chat.b")), 40)
+            front.line.cut()
+            front.wait_log("asks for 'CHAT' again")  # after a shorter outage, the mirror would keep its consumer
+            hold_back_copy(site)
+            for room in range(40):  # the hub must keep more messages than the copy, or the front would compare them all
+                store(site.backend, f"chat.{room}", "new")
+            store(site.backend, "chat.a", *["new"] * 17)
+            if "allow_rollup_hdrs" in settings:
+                site.backend.request("chat.a", "new", ROLLUP)
+            front.line.heal()
+            wait_until(lambda client=client: copy_info(client)["state"].get("num_deleted"))
+            (message,) = take(following(front, "AFTER.24", subject))
+            equal((message.seq, message.gap), (after_gap, "removed"))
+
+
+def a_list_removes_a_whole_room(hub: str) -> None:
+    """The copy has deleted room a, and lacks the rollup that would show a wildcard reader why."""
+    with Site(BINARY, hub, streams={}, minute_s=60, hub_config=hub_with_rights()) as site:
+        site.create_stream("CHAT", subjects=["chat.*"], storage="memory", allow_rollup_hdrs=True)
+        front = small_front(site)
+        client = front.backend()
+        for seq, room in enumerate("ba" * 10 + "b", 1):
+            store(site.backend, f"chat.{room}", seq)
+        equal(take_mark(following(front, "AFTER.21+mark", "chat.b")), 21)
+        store(site.backend, "chat.b", *["x" * 200_000] * 3)  # the copy has room for one
+        site.backend.request("chat.a", "new", ROLLUP)
+        wait_until(lambda: copy_info(client)["state"].get("num_deleted") == 10)
+        (message,) = take(following(front, "AFTER.1", "chat.*"))
+        equal((message.seq, message.gap), (3, "removed"))
+
+
 def a_lagging_copy_of_last_values(hub: str) -> None:
     """It keeps a value until the replacement arrives, but not after a purge."""
     with Site(BINARY, hub, streams={}, hub_config=hub_with_rights()) as site:
@@ -236,7 +277,8 @@ def a_busy_neighbour_of_a_wildcard(hub: str) -> None:
 
 
 SCENES = (a_limit_of_the_stream, a_limit_of_each_room, a_busy_neighbour, a_lagging_copy, a_lagging_copy_with_rollups,
-          a_lagging_copy_of_last_values, a_load_waits_for_a_lagging_copy, a_busy_neighbour_of_a_wildcard)
+          a_scan_removes_the_middle_of_a_room, a_list_removes_a_whole_room, a_lagging_copy_of_last_values,
+          a_load_waits_for_a_lagging_copy, a_busy_neighbour_of_a_wildcard)
 
 
 def test_a_pipit_hub() -> None:

@@ -80,19 +80,11 @@ Result<uint64_t> count_through(const js::StreamSetup& stream, const js::store::S
   return state.messages - std::min(state.messages, state.last_seq - last_seq);
 }
 
-Result<void> delete_ranges(js::Manager& manager, const js::SetupRef& stream,
-                           const SequenceRanges& ranges) {
-  if (ranges.empty()) return {};
-  // The hub lists the same deletions again and again.
-  const Result<SequenceRanges> holes = stream->store->deleted(stream->id, kMaxHoles);
-  if (!holes) return holes.error();
-  SequenceRanges news;
-  auto hole = holes.value().begin();
-  for (const js::store::SequenceRange& range : ranges) {
-    while (hole != holes.value().end() && hole->last < range.last) ++hole;
-    if (hole == holes.value().end() || hole->first > range.first) news.push_back(range);
-  }
-  return manager.remove_messages(stream, news);
+// Null if this server has no copy of `origin`.
+js::SetupRef copy_of(js::Manager& manager, const OriginInfo& origin) {
+  js::SetupRef stream = manager.catalogue().find(origin.config.name);
+  const bool is_copy = stream != nullptr && origin_created_ns(stream->config) == origin.created_ns;
+  return is_copy ? stream : nullptr;
 }
 
 // Whether the copy may have removed `message` after the hub has delivered it, as the hub will do or has done.
@@ -168,19 +160,35 @@ Result<CopyState> settle_copy(js::Manager& manager, const OriginInfo& origin,
   return copy;
 }
 
-Result<PieceFindings> apply_piece(js::Manager& manager, const OriginInfo& origin, OriginPiece piece,
-                                  const PieceRules& rules) {
-  PieceFindings found;
-  const js::SetupRef stream = manager.catalogue().find(origin.config.name);
-  if (stream == nullptr || origin_created_ns(stream->config) != origin.created_ns) return found;
-  const auto state = stream->store->committed(stream->id);
-  if (!state) return state.error();
+Result<js::store::SequenceRange> find_new_deletions(js::Manager& manager, const OriginInfo& origin,
+                                                    OriginPiece& piece, const PieceRules& rules) {
+  SequenceRanges ranges = std::exchange(piece.deleted, {});
+  const js::SetupRef stream = copy_of(manager, origin);
+  if (stream == nullptr) return js::store::SequenceRange();
   if (piece.undelivered) {
     const auto count = count_in(*stream, *piece.undelivered);
-    if (count && count.value() <= rules.surplus) piece.deleted.push_back(*piece.undelivered);
+    if (count && count.value() <= rules.surplus) ranges.push_back(*piece.undelivered);
   }
-  if (!piece.deleted.empty()) found.last_deleted = piece.deleted.back();
-  PIPIT_TRY(delete_ranges(manager, stream, piece.deleted));
+  if (ranges.empty()) return js::store::SequenceRange();
+  // The hub lists the same deletions again and again.
+  const Result<SequenceRanges> holes = stream->store->deleted(stream->id, kMaxHoles);
+  if (!holes) return holes.error();
+  auto hole = holes.value().begin();
+  for (const js::store::SequenceRange& range : ranges) {
+    while (hole != holes.value().end() && hole->last < range.last) ++hole;
+    if (hole == holes.value().end() || hole->first > range.first) piece.deleted.push_back(range);
+  }
+  return ranges.back();
+}
+
+Result<PieceFindings> apply_piece(js::Manager& manager, const OriginInfo& origin,
+                                  const OriginPiece& piece, const PieceRules& rules) {
+  PieceFindings found;
+  const js::SetupRef stream = copy_of(manager, origin);
+  if (stream == nullptr) return found;
+  const auto state = stream->store->committed(stream->id);
+  if (!state) return state.error();
+  if (!piece.deleted.empty()) PIPIT_TRY(manager.remove_messages(stream, piece.deleted));
   if (piece.messages.empty()) return found;
   const Result<std::vector<uint64_t>> own =
       stream->store->list(stream->id, {}, piece.messages.front().seq, piece.messages.size());

@@ -32,7 +32,6 @@ struct PieceFindings {
   uint64_t missing = 0;               // messages that the copy should have, and lacks
   uint64_t first_equal = UINT64_MAX;  // the first sequence at which both have the same time
   bool has_other_message = false;     // both have a sequence, with different times
-  js::store::SequenceRange last_deleted;
 };
 
 // Creates the copy of `origin`, or gives it the origin's limits, and deletes its messages before the origin's first one,
@@ -40,10 +39,13 @@ struct PieceFindings {
 // has reached `complete_at`. A stream of that name that is no copy stays as it is, and that is an error.
 Result<CopyState> settle_copy(js::Manager& manager, const OriginInfo& origin,
                               const std::string& hub_api, uint64_t complete_at);
-// Deletes from the copy what the origin has deleted in `piece`, and compares the rest. Does nothing to the copy of another
-// origin.
-Result<PieceFindings> apply_piece(js::Manager& manager, const OriginInfo& origin, OriginPiece piece,
-                                  const PieceRules& rules);
+// Reduces `piece.deleted` to the ranges that the copy has not deleted yet. Returns the last range that the origin has deleted in
+// the piece, or an empty one.
+Result<js::store::SequenceRange> find_new_deletions(js::Manager& manager, const OriginInfo& origin,
+                                                    OriginPiece& piece, const PieceRules& rules);
+// Deletes `piece.deleted` from the copy, and compares the rest. Does nothing to the copy of another origin.
+Result<PieceFindings> apply_piece(js::Manager& manager, const OriginInfo& origin,
+                                  const OriginPiece& piece, const PieceRules& rules);
 // Does nothing if the stream is not a copy.
 Result<void> delete_copy(js::Manager& manager, const std::string& name);
 

@@ -1,6 +1,7 @@
 #include "server/parts/fronts/history/stream_copy.h"
 
 #include <algorithm>
+#include <atomic>
 #include <cstdint>
 #include <functional>
 #include <memory>
@@ -208,7 +209,10 @@ void StreamCopy::on_origin(OriginInfo origin, int64_t asked_ns) {
     audit_ = {};
     lag_ = 0;
   }
-  if (origin.created_ns != origin_.created_ns) deleted_end_ = {};
+  if (origin.created_ns != origin_.created_ns) {
+    deleted_end_ = {};
+    deletion_.reset();
+  }
   set_origin_state(origin, asked_ns, round_->before.last_seq);
   if (has_lost)
     return copy_again(origin.created_ns == 0 ? "" : "the hub's stream ends before the copy", true);
@@ -242,6 +246,15 @@ void StreamCopy::set_origin_state(const OriginInfo& origin, int64_t asked_ns, ui
              newest_seq(origin.counts),
              origin.counts.first_seq,
              known_through(origin, copied_seq)};
+  origin_.is_outdated = is_outdated_;
+  if (deletion_) {
+    if (asked_ns > deletion_->at_ns && origin.has_leader)
+      deletion_->until_seq = std::min(deletion_->until_seq, origin_.newest_seq);
+    if (origin_.known_through >= deletion_->until_seq)
+      deletion_.reset();
+    else
+      origin_.known_through = std::min(origin_.known_through, deletion_->first_seq - 1);
+  }
   // An empty copy may replace another one, whose answers do not apply to it.
   origin_.takes_queries = removes_by_subject(origin.config) && copied_seq > 0 &&
                           origin.has_leader && !origin.has_stale_replica &&
@@ -252,6 +265,18 @@ void StreamCopy::set_origin_state(const OriginInfo& origin, int64_t asked_ns, ui
   max_queries_ = origin.config.max_consumers > 0 ? 1 : kMaxSubjectQueries;
   origins_.set(front_.account(), name_, origin_);
   if (origin_.known_through < copied_seq) query_subjects_soon();
+}
+
+void StreamCopy::note_deletion(uint64_t first_seq) {
+  const js::StreamConfig& config = round_->origin.config;
+  if (!removes_by_subject(config) || !has_removing_limit(config)) return;
+  if (deletion_) first_seq = std::min(first_seq, deletion_->first_seq);
+  deletion_ = {first_seq, front_.reactor().after(0)};
+  origin_.known_through = std::min(origin_.known_through, first_seq - 1);
+  // Reads that are under way have the earlier state.
+  *std::exchange(is_outdated_, std::make_shared<std::atomic<bool>>(false)) = true;
+  origin_.is_outdated = is_outdated_;
+  origins_.set(front_.account(), name_, origin_);
 }
 
 void StreamCopy::settle() {
@@ -344,11 +369,29 @@ void StreamCopy::search(const CopyAudit::Search& wanted) {
 }
 
 void StreamCopy::on_piece(OriginPiece piece, bool is_last) {
+  const auto shared = std::make_shared<OriginPiece>(std::move(piece));
+  const auto last_deleted = std::make_shared<js::store::SequenceRange>();
+  on_worker(
+      [shared, last_deleted, origin = round_->origin,
+       rules = round_->rules](js::Manager& manager) -> Result<void> {
+        const auto found = find_new_deletions(manager, origin, *shared, rules);
+        if (!found) return found.error();
+        *last_deleted = found.value();
+        return {};
+      },
+      [this, shared, last_deleted, is_last] {
+        if (last_deleted->last == round_->origin.counts.last_seq) deleted_end_ = *last_deleted;
+        if (!shared->deleted.empty()) note_deletion(shared->deleted.front().first);
+        apply(shared, is_last);
+      });
+}
+
+void StreamCopy::apply(const std::shared_ptr<const OriginPiece>& piece, bool is_last) {
   const auto found = std::make_shared<PieceFindings>();
   on_worker(
-      [found, origin = round_->origin, piece = std::move(piece),
+      [found, origin = round_->origin, piece,
        rules = round_->rules](js::Manager& manager) -> Result<void> {
-        const Result<PieceFindings> applied = apply_piece(manager, origin, piece, rules);
+        const Result<PieceFindings> applied = apply_piece(manager, origin, *piece, rules);
         if (!applied) return applied.error();
         *found = applied.value();
         return {};
@@ -356,8 +399,6 @@ void StreamCopy::on_piece(OriginPiece piece, bool is_last) {
       [this, found, is_last] {
         if (found->has_other_message)
           return copy_again("the hub has other messages at the same sequences", true);
-        if (found->last_deleted.last == round_->origin.counts.last_seq)
-          deleted_end_ = found->last_deleted;
         audit_.on_piece(*found);
         is_last ? settle() : round_->scan->read();
       });

@@ -8,6 +8,7 @@
 //
 // On the reactor of its front, which outlives it.
 #pragma once
+#include <atomic>
 #include <cstddef>
 #include <cstdint>
 #include <functional>
@@ -54,6 +55,14 @@ class StreamCopy {
     std::string scan_fault;  // the round then does without scans
   };
 
+  // Step 3 may delete what max_msgs_per_subject or a rollup has removed at the hub, before the copy has the displacing message.
+  // Only that message shows readers the gap. So the copy rules out no gap from `first_seq` on until it has caught up again.
+  struct Deletion {
+    uint64_t first_seq = 0;
+    int64_t at_ns = 0;                // monotonic
+    uint64_t until_seq = UINT64_MAX;  // the hub's newest message after that time
+  };
+
   void ask_hub(std::string_view body, std::function<void(OriginInfo)> then);
   // Runs `work` on the worker of JetStream, and `then` here, unless `work` fails or the round has ended.
   void on_worker(std::function<Result<void>(js::Manager&)> work, std::function<void()> then);
@@ -62,6 +71,8 @@ class StreamCopy {
   void set_origin_state(const OriginInfo& origin, int64_t asked_ns, uint64_t copied_seq);
   // Returns js::OriginRemovals::known_through.
   uint64_t known_through(const OriginInfo& origin, uint64_t copied_seq) const;
+  // Call it before the messages leave the copy.
+  void note_deletion(uint64_t first_seq);
   void on_ask();
   void query_subjects_soon();
   void query_subjects();
@@ -70,6 +81,7 @@ class StreamCopy {
   void on_settled(const CopyState& copy);
   void search(const CopyAudit::Search& wanted);
   void on_piece(OriginPiece piece, bool is_last);
+  void apply(const std::shared_ptr<const OriginPiece>& piece, bool is_last);
   void fill_gap();
   void copy_again(const std::string& why, bool is_rewound);
   void end_round(const std::string& fault);
@@ -87,6 +99,8 @@ class StreamCopy {
   const std::shared_ptr<char> life_ = std::make_shared<char>();
   std::shared_ptr<Round> round_;  // null: none runs
   OriginState origin_;
+  std::optional<Deletion> deletion_;
+  std::shared_ptr<std::atomic<bool>> is_outdated_ = std::make_shared<std::atomic<bool>>(false);
   std::optional<uint64_t> complete_at_;   // the origin's last sequence when the first copy began
   js::store::SequenceRange deleted_end_;  // a deleted range with which the origin has ended
   CopyAudit audit_;
