@@ -12,7 +12,7 @@ namespace pipit::routing {
 struct Workload {
   std::vector<std::string> subjects;  // published in this order, repeatedly
   std::vector<Subscription> subscriptions;
-  // After so many matches a reader subscribes to a new inbox, or unsubscribes from its oldest. 0: never.
+  // The interval at which a reader subscribes to a new inbox, or unsubscribes from its oldest. 0: never.
   uint32_t matches_per_inbox_change = 0;
 };
 

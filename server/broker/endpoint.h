@@ -187,7 +187,7 @@ class Endpoint : private Pauses::Reader {
   virtual bool busy() const { return false; }
 
   // ---- Life cycle.
-  // `is_abandoned`: the reactor never turns again. The endpoint only becomes closing(), keeps its subscriptions, and tells nobody.
+  // `is_abandoned`: the reactor is being destroyed. The endpoint keeps its subscriptions, and emits no event or log line.
   void close(proto::CloseReason reason, bool is_abandoned = false);
   bool closing() const { return closing_; }
   // Lame duck has begun: tells the client. False: it does not understand that, or not yet.

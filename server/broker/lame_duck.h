@@ -1,4 +1,4 @@
-// LameDuck tells the clients of one reactor that the server will stop, and decides when each one's turn to leave has come.
+// LameDuck tells the clients of one reactor that the server will stop, and schedules the closing of each connection.
 // In-process clients are left to the caller. Use it on the reactor's thread, and destroy it before the reactor.
 #pragma once
 #include <cstddef>

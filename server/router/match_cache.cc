@@ -338,7 +338,7 @@ bool MatchCache::Impl::admits(uint64_t hash) {
   return !is_full || ++candidates % kCandidatesWhenFull == 0;
 }
 
-// Most changes of a stamp concern another subject of its stripe. Then the entry keeps its result.
+// A stamp covers many subjects, so the new result often equals the old one. The entry then keeps the old one.
 void MatchCache::Impl::walk(Entry& entry) {
   MatchResult& now = scratch_result();
   trie.match_into(entry.subject(), now, &group_lists);
@@ -381,7 +381,7 @@ const MatchResult* MatchCache::Impl::walk_only(std::string_view subject, uint64_
   return &**result;
 }
 
-// No result was created const, and nobody else can read this one.
+// The cast is safe: results are allocated as non-const objects, and this one has no other reference.
 MatchResult& MatchCache::Impl::scratch_result() {
   PIPIT_ASSERT(is_unshared(scratch));
   return const_cast<MatchResult&>(*scratch);

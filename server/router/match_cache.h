@@ -5,7 +5,7 @@
 // again; a subject without subscribers is remembered, too (the empty result). A full cache admits
 // only a sample of new subjects, because replacing an entry costs several walks.
 //
-// A miss allocates nothing as a rule, even if other reactors keep its result: see result_pool.h.
+// A miss usually allocates nothing, even if other reactors keep its result: see result_pool.h.
 //
 // Inboxes and acknowledgements have a new subject each time. If no client has subscribed to single ones of them, one
 // search answers for all subjects that begin with the same tokens and have as many.

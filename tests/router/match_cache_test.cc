@@ -488,7 +488,7 @@ TEST_CASE("found results equal a new match, and stay so while they are kept, wha
     MatchMemory memory(seed % 2 == 0 ? 48 * 1024 : 1024 * 1024);
     std::deque<std::pair<MatchRef, std::vector<uint32_t>>> mail;
     std::vector<InterestList::Subscription> subscriptions;
-    // With the most, some results are too large to be reused.
+    // With 1,500 subscriptions, some results are too large to be reused.
     const size_t most = seed <= 2 ? 10 : seed <= 4 ? 100 : 1500;
     const auto subscribe = [&](uint32_t id) {
       const char* const queue = random() % 8 != 0 ? "" : random() % 2 == 0 ? "q" : "r";

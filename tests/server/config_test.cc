@@ -1,4 +1,4 @@
-// Proves what the keys of a configuration file set, that nothing wrong or unsupported goes by unsaid,
+// Proves what the keys of a configuration file set, that invalid and unsupported settings are reported,
 // and that contradictions between fields are found.
 #include "server/config/config.h"
 

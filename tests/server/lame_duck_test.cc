@@ -139,7 +139,7 @@ TEST_CASE_TEMPLATE("lame duck mode acknowledges what it stores, and ignores late
     client.ask("S");
     client.api("STREAM.DELETE.S");
     client.api("DIRECT.GET.JOBS", R"({"seq":1})");
-    // Nobody would notice the loss of these messages, so they take effect.
+    // These messages have no reply subject, so the client would not retry them. The server must apply them.
     client.say("PUB $JS.ACK.JOBS.C.1.1.1.0.1 0\r\n\r\nPUB JOBS 0\r\n\r\nPUB r 4\r\nread\r\n");
     client.expect("read\r\n");
     HeldDisk::release();

@@ -199,7 +199,7 @@ TEST_CASE("a slow MQTT client gets whole packets and its pong, and no payload is
         WsPeer peer(with_mqtt());
         peer.upgrade(fields);
         size_t done = 0;
-        // Like a connection, it stops at a short write and continues only when it is told that there is room.
+        // Like a connection, it stops at a short write and continues only when it is notified that the socket is writable.
         peer.handler.when_writable = [&] {
           while (done < bytes.size()) {
             const std::string piece = bytes.substr(done, write_size);

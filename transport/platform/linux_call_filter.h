@@ -1,7 +1,7 @@
-// Whether this thread may make the system calls that Pipit can do without. Any thread.
+// Decides whether the calling thread may make optional system calls. Any thread.
 //
-// A process cannot inspect its system call filter, and systemd's filters kill by default. Whoever installs a harmless one
-// sets PIPIT_OPTIONAL_SYSCALLS=1. Do not cache has_call_filter(): a host can add a filter at any time, and to single threads.
+// A process cannot inspect its system call filter, and systemd's filters kill by default. If the filter allows these calls,
+// set PIPIT_OPTIONAL_SYSCALLS=1. Do not cache has_call_filter(): a host can add a filter at any time, and to single threads.
 //
 // Inline, because the store does not link the transport.
 #pragma once
