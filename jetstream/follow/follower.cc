@@ -42,6 +42,7 @@ bool Follower::settled(const store::Commits& commits) {
   if (commits.is_pending(under_way_, stream_->ack_when)) return false;
   const CommitOutcome outcome = commits.outcome(ticket_, stream_->ack_when);
   if (outcome == CommitOutcome::pending) return false;
+  may_lack_removals_ |= commits.outcome(under_way_, stream_->ack_when) != CommitOutcome::committed;
   if (outcome != CommitOutcome::committed) {
     next_ = safe_next_;
     // If the outcome is unknown, rewinding could copy the batch twice. Only the stream shows what it has.

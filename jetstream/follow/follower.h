@@ -55,7 +55,8 @@ struct FollowReport {
       {};  // why the latest messages could not be read or stored; empty: they were
   // One of RemoteConsumerName::former() that the origin still has, and that no server reads; empty: none.
   std::string former_consumer = {};
-  uint64_t caught_up_seq = 0;  // RemoteOrigin::caught_up_seq(), once that message is committed
+  // RemoteOrigin::caught_up_seq(), once that message and its removals are committed.
+  uint64_t caught_up_seq = 0;
 };
 
 class Follower {
@@ -166,6 +167,7 @@ class Follower {
   store::Ticket under_way_ = 0;                 // CopyOutcome::through of the uncommitted batch
   store::Ticket ticket_ = 0;                    // its CopyOutcome::ticket
   uint64_t failures_ = 0;                       // Progress::failures() at the latest step
+  bool may_lack_removals_ = false;              // as in CopyOutcome, or the removals have failed
   bool stopped_ = false;                        // with the server
   bool at_end_ = false;                         // nothing was left when it was last read
   uint64_t beyond_ = 0;                         // else how much, at most

@@ -21,7 +21,7 @@ bool Follower::step_remote() {
     remote_->begin(std::move(start).value());
     begun_ = true;
   }
-  if (left_.empty()) {
+  if (left_.empty() && !may_lack_removals_) {
     const std::lock_guard lock(mutex_);
     report_.caught_up_seq = remote_->caught_up_seq();
   }
@@ -67,6 +67,7 @@ bool Follower::hand_over_remote(std::vector<store::StoredMessage>& messages) {
   taken(outcome);
   ticket_ = outcome.ticket;
   under_way_ = outcome.through;
+  if (outcome.taken > 0) may_lack_removals_ = outcome.may_lack_removals;
   const auto stored = static_cast<ptrdiff_t>(outcome.taken);
   const auto rest = copies.begin() + stored;
   if (outcome.taken > 0) copied_ = std::prev(rest)->seq;

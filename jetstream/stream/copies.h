@@ -26,6 +26,7 @@ struct CopyOutcome {
   store::Ticket through = 0;            // the same, or that of the removals that it causes
   uint64_t last_seq = 0;                // of a mirror, now
   bool moved = false;                   // a mirror's last sequence is another one
+  bool may_lack_removals = false;       // a mirror's rollup may be unfinished even after `through`
   std::optional<Error> refused;         // why the next one was not taken
   std::shared_ptr<CopyWait> wait = {};  // not null: offer the next one when this is over
 };

@@ -75,6 +75,13 @@ uint64_t RollupNotes::latest(const StreamSetup& setup) {
   return state && state.value().messages > 0 ? state.value().last_seq : 0;
 }
 
+bool RollupNotes::are_settled(const StreamSetup& setup) {
+  const store::StreamId notes = notes_of_rollups(setup);
+  if (notes == 0) return true;
+  const auto state = setup.store->committed(notes);
+  return state && state.value().first_seq > state.value().last_seq;
+}
+
 bool RollupNotes::has_work(const StreamSetup& setup, const Publish& publish, bool is_alone) {
   if (setup.memory_store != nullptr || setup.internal == nullptr) return false;
   if (!publish.schedule.purges.empty() || publish.rollup == Publish::Rollup::all ||

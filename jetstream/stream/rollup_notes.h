@@ -22,6 +22,9 @@ class RollupNotes {
 
   // True if the stream has a note, so that a rollup may be unfinished.
   static bool exist(const StreamSetup& setup) { return latest(setup) != 0; }
+  // [any thread] True if readers see the deletions of each rollup whose message they see. Unlike exist(), it counts a note until
+  // its removal has committed.
+  static bool are_settled(const StreamSetup& setup);
   // True if the store has to delete messages for `publish` after it is appended. `is_alone`: no others are appended with it.
   static bool is_needed(const StreamSetup& setup, const Publish& publish, bool is_alone) {
     return (publish.rollup != Publish::Rollup::none || !publish.schedule.purges.empty()) &&

@@ -110,6 +110,7 @@ CopyOutcome Stream::mirror(const Copies& copies) {
     outcome.last_seq = message.seq;
     ++outcome.taken;
   }
+  outcome.may_lack_removals = rollup_notes_.has_unfinished() || failures != shard_.known_failures();
   return outcome;
 }
 

@@ -2,10 +2,11 @@
 """Proves that a front-end server reports the messages that its hub's limits removed before they were copied, and that
 the removals in one room are no gap for another.
 
-    front_gaps_test.py PIPIT [CASE...]
+    front_gaps_test.py PIPIT [CASE...]     $SYNC_GATE_SO: the target sync_gate
 """
 import contextlib
 import json
+import os
 import sys
 import time
 from collections.abc import Callable, Iterator
@@ -16,7 +17,8 @@ from tests.rooms.front_history_test import await_history, copy_info, events, fol
 from tests.rooms.history_test import Stored, store, take, take_mark
 from tests.rooms.site import CLUSTER, GENUINE, PIPIT, Front, Site
 from tests.support.nats_client import NatsClient
-from tests.support.server_process import check, equal, tap, wait_until
+from tests.support.server_process import Skipped, check, equal, tap, wait_until
+from tests.support.slow_disk import SlowDisk
 
 BINARY = sys.argv[1]
 HUB_PATIENCE_S = 2
@@ -304,6 +306,39 @@ def test_without_its_hub_a_front_reports_what_it_cannot_decide() -> None:
         equal(take(page), [Stored("a", 5, 1, "removed")])
         front.line.heal()
         wait_until(lambda: take(following(front, "AFTER.1")) == [Stored("a", 5, 1)])
+
+
+def an_unfinished_rollup(disk_fails: bool) -> None:
+    """The rollup's message fills a write batch, so the copy commits it before its deletions."""
+    if not os.environ.get("SYNC_GATE_SO"):
+        raise Skipped("no library can be preloaded: SYNC_GATE_SO is not set")
+    with SlowDisk(os.environ["SYNC_GATE_SO"]) as disk, Site(BINARY, PIPIT, streams={}, minute_s=60) as site:
+        site.create_stream("CHAT", subjects=["chat.*"], allow_rollup_hdrs=True)
+        front = site.front(more="memory_limit: 64MB", env=disk.env)
+        page, client = following(front, "AFTER.0", "chat.*"), front.backend()
+        store(site.backend, "chat.b", 1)
+        store(site.backend, "chat.a", 2)
+        equal([each.seq for each in take(page, 2)], [1, 2])
+        front.line.cut()
+        store(site.backend, "chat.a", 3)
+        site.backend.request("chat.a", "x" * 700_000, ROLLUP)
+        disk.set_delay(400)
+        front.line.heal()
+        if disk_fails:
+            wait_until(lambda: json.loads(client.request("$PIPIT.BEFORE.5.1.chat.a").data).get("through") == 4)
+            disk.set_failing(True)
+        (message,) = take(page)
+        equal((message.seq, message.gap), (4, "removed"))
+        disk.set_failing(False)
+        disk.set_delay(0)
+
+
+def test_a_rollup_on_a_slow_disk() -> None:
+    an_unfinished_rollup(disk_fails=False)
+
+
+def test_a_rollup_on_a_failing_disk() -> None:
+    an_unfinished_rollup(disk_fails=True)
 
 
 def test_a_front_that_may_not_delete_consumers_makes_no_queries() -> None:

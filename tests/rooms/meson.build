@@ -44,8 +44,8 @@ foreach name : ['configured_streams', 'origins'] + (tls_found ? ['bans'] : [])
 endforeach
 if not sanitized and tls_found
   foreach name : ['fronts', 'front_history', 'front_copies', 'front_gaps', 'front_slow_link', 'presence_fronts']
-    test('rooms, ' + name.replace('_', ' '), python, args: [files(name + '_test.py'), short_minutes], env: python_env,
-      suite: ['process', 'rooms'], protocol: 'tap', timeout: 300)
+    test('rooms, ' + name.replace('_', ' '), python, args: [files(name + '_test.py'), short_minutes], depends: sync_gate,
+      env: python_env + {'SYNC_GATE_SO': sync_gate.full_path()}, suite: ['process', 'rooms'], protocol: 'tap', timeout: 300)
   endforeach
 endif
 # Sanitizers have no short minutes. These cases need none.

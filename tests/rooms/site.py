@@ -150,7 +150,7 @@ leafnodes { listen: "127.0.0.1:-1", no_advertise: true, rooms: true, authorizati
         return self.api("STREAM.CREATE." + name, name=name, num_replicas=3 if self.kind == CLUSTER else 1, **config)
 
     def front(self, rooms: str = ROOMS, more: str = "", openid: str = "", is_cut: bool = False,
-              remote: str = "") -> Front:
+              remote: str = "", env: dict[str, str] | None = None) -> Front:
         """Starts front1, front2 and so on, and waits until it is healthy, unless its line `is_cut`. `remote`: more keys of its link."""
         line = self.enter_context(Line(self._leaf_ports[self._count % len(self._leaf_ports)]))
         if is_cut:
@@ -162,7 +162,7 @@ leafnodes {{ reconnect: "100ms", remotes: [
   {{ url: "nats://app:app@127.0.0.1:{line.port}", ignore_discovered_servers: true, rooms: true
     {remote} }} ] }}
 {more}"""
-        front: Front = self.enter_context(Front(self.pipit, config=config, env=self._env)).ready()
+        front: Front = self.enter_context(Front(self.pipit, config=config, env=self._env | (env or {}))).ready()
         front.line = line
         if not is_cut:
             front.await_line()

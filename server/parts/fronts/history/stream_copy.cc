@@ -10,6 +10,7 @@
 #include <utility>
 
 #include "jetstream/jetstream.h"
+#include "jetstream/stream/rollup_notes.h"
 #include "protocol/jetstream/api_requests.h"
 #include "protocol/quote.h"
 #include "server/broker/broker.h"
@@ -234,7 +235,10 @@ uint64_t StreamCopy::newest_seq(const OriginInfo::Counts& counts) const {
 uint64_t StreamCopy::known_through(const OriginInfo& origin, uint64_t copied_seq) const {
   if (!has_removing_limit(origin.config)) return UINT64_MAX;
   if (!origin.has_leader) return std::min(copied_seq, origin_.known_through);
-  if (!removes_by_subject(origin.config) || copied_seq >= newest_seq(origin.counts))
+  if (!removes_by_subject(origin.config)) return copied_seq;
+  // A rollup's message may commit before its deletions.
+  if (const js::SetupRef copy = stream(); copied_seq >= newest_seq(origin.counts) &&
+                                          (copy == nullptr || js::RollupNotes::are_settled(*copy)))
     return copied_seq;
   return std::min(copied_seq, std::max(origin_.known_through, mirror_report().caught_up_seq));
 }
