@@ -167,7 +167,7 @@ class Follower {
   store::Ticket under_way_ = 0;                 // CopyOutcome::through of the uncommitted batch
   store::Ticket ticket_ = 0;                    // its CopyOutcome::ticket
   uint64_t failures_ = 0;                       // Progress::failures() at the latest step
-  bool may_lack_removals_ = false;              // as in CopyOutcome, or the removals have failed
+  bool may_lack_removals_ = false;              // a rollup's deletions may be uncommitted
   bool stopped_ = false;                        // with the server
   bool at_end_ = false;                         // nothing was left when it was last read
   uint64_t beyond_ = 0;                         // else how much, at most

@@ -230,7 +230,7 @@ std::optional<Result<HistoryBatch>> HistoryRead::step(RangeSearch::Now now) {
     }
     auto snapshot = stream_->store->snapshot(stream_->id);
     if (!snapshot) return Result<HistoryBatch>(snapshot.take_error());
-    // This follows the snapshot, so it covers each change in it.
+    // The flag is read after the snapshot, so it covers every change that the snapshot includes.
     if (query_.origin.is_outdated != nullptr && *query_.origin.is_outdated)
       query_.origin.known_through = 0;
     work_ = std::make_unique<Work>(*stream_, query_, std::move(snapshot).value());

@@ -79,7 +79,7 @@ bool RollupNotes::are_settled(const StreamSetup& setup) {
   const store::StreamId notes = notes_of_rollups(setup);
   if (notes == 0) return true;
   const auto state = setup.store->committed(notes);
-  return state && state.value().first_seq > state.value().last_seq;
+  return state && std::max<uint64_t>(state.value().first_seq, 1) > state.value().last_seq;
 }
 
 bool RollupNotes::has_work(const StreamSetup& setup, const Publish& publish, bool is_alone) {

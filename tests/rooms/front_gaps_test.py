@@ -196,7 +196,8 @@ def a_scan_removes_the_middle_of_a_room(hub: str) -> None:
                 store(site.backend, f"chat.{room}", seq)
             equal(take_mark(following(front, "AFTER.40+mark", "chat.b")), 40)
             front.line.cut()
-            front.wait_log("asks for 'CHAT' again")  # after a shorter outage, the mirror would keep its consumer
+            # After a shorter outage, the mirror would keep its consumer.
+            front.wait_log("asks for 'CHAT' again: the link is down")
             hold_back_copy(site)
             for room in range(40):  # the hub must keep more messages than the copy, or the front would compare them all
                 store(site.backend, f"chat.{room}", "new")

@@ -165,6 +165,9 @@ Result<js::store::SequenceRange> find_new_deletions(js::Manager& manager, const 
   SequenceRanges ranges = std::exchange(piece.deleted, {});
   const js::SetupRef stream = copy_of(manager, origin);
   if (stream == nullptr) return js::store::SequenceRange();
+  // The mirror may store messages before the deletion, so no range extends beyond this state.
+  const auto state = stream->store->state(stream->id);
+  if (!state) return state.error();
   if (piece.undelivered) {
     const auto count = count_in(*stream, *piece.undelivered);
     if (count && count.value() <= rules.surplus) ranges.push_back(*piece.undelivered);
@@ -174,7 +177,9 @@ Result<js::store::SequenceRange> find_new_deletions(js::Manager& manager, const 
   const Result<SequenceRanges> holes = stream->store->deleted(stream->id, kMaxHoles);
   if (!holes) return holes.error();
   auto hole = holes.value().begin();
-  for (const js::store::SequenceRange& range : ranges) {
+  for (js::store::SequenceRange range : ranges) {
+    range.last = std::min(range.last, state.value().last_seq);
+    if (range.first > range.last) break;
     while (hole != holes.value().end() && hole->last < range.last) ++hole;
     if (hole == holes.value().end() || hole->first > range.first) piece.deleted.push_back(range);
   }

@@ -65,6 +65,7 @@ StreamCopy::StreamCopy(Front& front, Origins& origins, std::string name)
 
 StreamCopy::~StreamCopy() {
   front_.reactor().timers().cancel(wait_timer_);
+  front_.reactor().timers().cancel(piece_timer_);
   front_.reactor().timers().cancel(ask_timer_);
   front_.reactor().timers().cancel(query_timer_);
   origins_.remove(front_.account(), name_);
@@ -145,7 +146,8 @@ void StreamCopy::query_subjects_soon() {
 void StreamCopy::query_subjects() {
   if (front_.line() != Line::up || front_.hub_api().empty()) return;
   // The next STREAM.INFO decides the gaps up to this sequence.
-  const uint64_t caught_up_seq = mirror_report().caught_up_seq;
+  const uint64_t caught_up_seq =
+      std::min(mirror_report().caught_up_seq, deletion_ ? deletion_->first_seq - 1 : UINT64_MAX);
   while (queries_.running() < max_queries_) {
     auto query = origins_.take_query(front_.account(), name_, caught_up_seq);
     if (!query) break;
@@ -157,6 +159,7 @@ void StreamCopy::query_subjects() {
 void StreamCopy::end_round(const std::string& fault) {
   round_ = nullptr;
   front_.reactor().timers().cancel(wait_timer_);
+  front_.reactor().timers().cancel(piece_timer_);
   fault_ = fault;
   failures_ = fault.empty() ? 0 : std::min(failures_ + 1, kAnswersToBelieve);
   set_condition();
@@ -272,8 +275,6 @@ void StreamCopy::set_origin_state(const OriginInfo& origin, int64_t asked_ns, ui
 }
 
 void StreamCopy::note_deletion(uint64_t first_seq) {
-  const js::StreamConfig& config = round_->origin.config;
-  if (!removes_by_subject(config) || !has_removing_limit(config)) return;
   if (deletion_) first_seq = std::min(first_seq, deletion_->first_seq);
   deletion_ = {first_seq, front_.reactor().after(0)};
   origin_.known_through = std::min(origin_.known_through, first_seq - 1);
@@ -373,38 +374,60 @@ void StreamCopy::search(const CopyAudit::Search& wanted) {
 }
 
 void StreamCopy::on_piece(OriginPiece piece, bool is_last) {
-  const auto shared = std::make_shared<OriginPiece>(std::move(piece));
+  round_->piece = std::make_shared<OriginPiece>(std::move(piece));
+  round_->is_last_piece = is_last;
   const auto last_deleted = std::make_shared<js::store::SequenceRange>();
   on_worker(
-      [shared, last_deleted, origin = round_->origin,
+      [last_deleted, origin = round_->origin, own = round_->piece,
        rules = round_->rules](js::Manager& manager) -> Result<void> {
-        const auto found = find_new_deletions(manager, origin, *shared, rules);
+        const auto found = find_new_deletions(manager, origin, *own, rules);
         if (!found) return found.error();
         *last_deleted = found.value();
         return {};
       },
-      [this, shared, last_deleted, is_last] {
+      [this, last_deleted] {
         if (last_deleted->last == round_->origin.counts.last_seq) deleted_end_ = *last_deleted;
-        if (!shared->deleted.empty()) note_deletion(shared->deleted.front().first);
-        apply(shared, is_last);
+        const js::StreamConfig& config = round_->origin.config;
+        const bool may_be_displaced = removes_by_subject(config) && has_removing_limit(config);
+        may_be_displaced && !round_->piece->deleted.empty() ? prepare_deletion() : apply();
       });
 }
 
-void StreamCopy::apply(const std::shared_ptr<const OriginPiece>& piece, bool is_last) {
+// In a busy stream, most pieces name messages whose replacements are in flight. A Deletion for each would make readers wait.
+void StreamCopy::prepare_deletion() {
+  ask_hub({}, [this, copied_seq = state().last_seq](const OriginInfo& origin) {
+    if (origin.created_ns != round_->origin.created_ns) return end_round({});
+    round_->piece_end = origin.has_leader ? newest_seq(origin.counts) : UINT64_MAX;
+    if (known_through(origin, copied_seq) >= round_->piece_end) return apply();
+    round_->piece_waits = lag_ > 0 ? kMaxWaits : 0;
+    await_displacing_messages();
+  });
+}
+
+void StreamCopy::await_displacing_messages() {
+  if (mirror_report().caught_up_seq < round_->piece_end) {
+    if (++round_->piece_waits <= kMaxWaits)
+      return front_.reactor().timers().arm(piece_timer_, front_.reactor().after(kWaitNs));
+    note_deletion(round_->piece->deleted.front().first);
+  }
+  apply();
+}
+
+void StreamCopy::apply() {
   const auto found = std::make_shared<PieceFindings>();
   on_worker(
-      [found, origin = round_->origin, piece,
+      [found, origin = round_->origin, piece = std::move(round_->piece),
        rules = round_->rules](js::Manager& manager) -> Result<void> {
         const Result<PieceFindings> applied = apply_piece(manager, origin, *piece, rules);
         if (!applied) return applied.error();
         *found = applied.value();
         return {};
       },
-      [this, found, is_last] {
+      [this, found] {
         if (found->has_other_message)
           return copy_again("the hub has other messages at the same sequences", true);
         audit_.on_piece(*found);
-        is_last ? settle() : round_->scan->read();
+        round_->is_last_piece ? settle() : round_->scan->read();
       });
 }
 

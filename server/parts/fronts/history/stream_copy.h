@@ -52,11 +52,15 @@ class StreamCopy {
     bool has_read_resumptions = false;
     PieceRules rules;
     std::unique_ptr<OriginScan> scan;
+    std::shared_ptr<OriginPiece> piece;  // the one that is being applied
+    bool is_last_piece = false;
+    uint64_t piece_end = 0;  // the hub's newest message after it has sent the piece
+    int piece_waits = 0;     // for the copy to reach it
     std::string scan_fault;  // the round then does without scans
   };
 
-  // Step 3 may delete what max_msgs_per_subject or a rollup has removed at the hub, before the copy has the displacing message.
-  // Only that message shows readers the gap. So the copy rules out no gap from `first_seq` on until it has caught up again.
+  // In step 3, a lagging copy may delete what max_msgs_per_subject or a rollup has removed at the hub, before it has the displacing
+  // message. Only that message shows readers the gap. So the copy rules out no gap from `first_seq` on until it has caught up.
   struct Deletion {
     uint64_t first_seq = 0;
     int64_t at_ns = 0;                // monotonic
@@ -81,7 +85,9 @@ class StreamCopy {
   void on_settled(const CopyState& copy);
   void search(const CopyAudit::Search& wanted);
   void on_piece(OriginPiece piece, bool is_last);
-  void apply(const std::shared_ptr<const OriginPiece>& piece, bool is_last);
+  void prepare_deletion();
+  void await_displacing_messages();
+  void apply();
   void fill_gap();
   void copy_again(const std::string& why, bool is_rewound);
   void end_round(const std::string& fault);
@@ -121,6 +127,7 @@ class StreamCopy {
   size_t max_queries_ = 0;  // that may run at once
   MemberTimer<StreamCopy> query_timer_{*this, &StreamCopy::query_subjects};
   MemberTimer<StreamCopy> wait_timer_{*this, &StreamCopy::settle};
+  MemberTimer<StreamCopy> piece_timer_{*this, &StreamCopy::await_displacing_messages};
   MemberTimer<StreamCopy> ask_timer_{*this, &StreamCopy::on_ask};
 };
 
