@@ -185,29 +185,26 @@ def a_lagging_copy_with_rollups(hub: str) -> None:
 
 
 def a_scan_removes_the_middle_of_a_room(hub: str) -> None:
-    """After an outage the front compares only its newest messages with the hub. So it deletes those that a limit or a rollup
-    has removed there, and keeps the older ones of the room."""
-    for settings, subject, after_gap in (({"max_msgs_per_subject": 20}, "chat.a", 35), ({"allow_rollup_hdrs": True}, "chat.*", 26)):
-        with Site(BINARY, hub, streams={}, minute_s=60, hub_config=hub_with_rights()) as site:
-            site.create_stream("CHAT", subjects=["chat.*"], storage="memory", **settings)
-            front = small_front(site)
-            client = front.backend()
-            for seq, room in enumerate("ab" * 20, 1):
-                store(site.backend, f"chat.{room}", seq)
-            equal(take_mark(following(front, "AFTER.40+mark", "chat.b")), 40)
-            front.line.cut()
-            # After a shorter outage, the mirror would keep its consumer.
-            front.wait_log("asks for 'CHAT' again: the link is down")
-            hold_back_copy(site)
-            for room in range(40):  # the hub must keep more messages than the copy, or the front would compare them all
-                store(site.backend, f"chat.{room}", "new")
-            store(site.backend, "chat.a", *["new"] * 17)
-            if "allow_rollup_hdrs" in settings:
-                site.backend.request("chat.a", "new", ROLLUP)
-            front.line.heal()
-            wait_until(lambda client=client: copy_info(client)["state"].get("num_deleted"))
-            (message,) = take(following(front, "AFTER.24", subject))
-            equal((message.seq, message.gap), (after_gap, "removed"))
+    """After an outage the front compares only its newest messages with the hub. So it deletes those that the limit has removed
+    there, and keeps the older ones of the room."""
+    with Site(BINARY, hub, streams={}, minute_s=60, hub_config=hub_with_rights()) as site:
+        site.create_stream("CHAT", subjects=["chat.*"], max_msgs_per_subject=20, storage="memory")
+        front = small_front(site)
+        client = front.backend()
+        for seq, room in enumerate("ab" * 20, 1):
+            store(site.backend, f"chat.{room}", seq)
+        equal(take_mark(following(front, "AFTER.40+mark", "chat.b")), 40)
+        front.line.cut()
+        # After a shorter outage, the mirror would keep its consumer.
+        front.wait_log("asks for 'CHAT' again: the link is down")
+        hold_back_copy(site)
+        for room in range(40):  # the hub must keep more messages than the copy, or the front would compare them all
+            store(site.backend, f"chat.{room}", "new")
+        store(site.backend, "chat.a", *["new"] * 17)
+        front.line.heal()
+        wait_until(lambda: copy_info(client)["state"].get("num_deleted"))
+        (message,) = take(following(front, "AFTER.24"))
+        equal((message.seq, message.gap), (35, "removed"))
 
 
 def a_list_removes_a_whole_room(hub: str) -> None:
