@@ -258,8 +258,9 @@ class ServerProcess:
         try:
             if self._is_under_test and not failure:
                 if self.process.poll() is None:
-                    self.send(signal.SIGINT)
+                    # A later SIGCONT could cancel the stop that LeakSanitizer waits for at the exit.
                     self.process.send_signal(signal.SIGCONT)
+                    self.send(signal.SIGINT)
                 self._await_exit()
                 if not self._text:  # a server that was just launched has no signal handlers yet
                     self.allow_status(-signal.SIGINT)
