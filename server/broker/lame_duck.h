@@ -1,5 +1,5 @@
-// LameDuck tells the clients of one reactor that the server will stop, and schedules the closing of each connection.
-// In-process clients are left to the caller. Use it on the reactor's thread, and destroy it before the reactor.
+// LameDuck sends INFO with `ldm` on one reactor's connections, and after the grace period closes its clients in random order.
+// It does not close in-process clients. Use it on the reactor's thread, and destroy it before the reactor.
 #pragma once
 #include <cstddef>
 #include <cstdint>

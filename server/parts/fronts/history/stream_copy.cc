@@ -393,7 +393,7 @@ void StreamCopy::on_piece(OriginPiece piece, bool is_last) {
       });
 }
 
-// In a busy stream, most pieces name messages whose replacements are in flight. A Deletion for each would make readers wait.
+// The message that displaced a deleted one may still be in flight. Waiting for it avoids a Deletion, which delays readers.
 void StreamCopy::prepare_deletion() {
   ask_hub({}, [this, copied_seq = state().last_seq](const OriginInfo& origin) {
     if (origin.created_ns != round_->origin.created_ns) return end_round({});
