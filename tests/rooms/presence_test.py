@@ -317,16 +317,26 @@ def long_lists_continue():
             check(900 < max(watcher.until(*ids).sizes) <= 1000, watcher.sizes)
 
 
+def await_overflow(server, client, is_ended):
+    """The reactor of `client` may send its lists later than other reactors do, and a reader could then keep up."""
+    def has_overflowed():
+        [state] = server.json(f"/connz?cid={client.info['client_id']}")["connections"]
+        return state["subscriptions"] <= 700 if is_ended else state["pending_bytes"] > 400 << 10
+
+    wait_until(has_overflowed)
+
+
 def a_slow_reader_gets_all_or_an_error():
     """One client asks for more lists than its socket holds, and reads when the server has sent them."""
     for rule, is_ended in (('slow_consumer { "$PIPIT.>": keep_newest }', False),
                            ("no_fast_producer_stall: true, max_pending: 400KB", True)):
-        with ServerProcess(PIPIT, without_logins(f"max_payload: 4KB\n{rule}")) as server:
+        with ServerProcess(PIPIT, without_logins(f'http: "127.0.0.1:-1", max_payload: 4KB\n{rule}')) as server:
             clients, ids = crowd(server, 60)
             Watcher(user(server, None)).until(*ids)
             slow, lists, ended = user(server, None), defaultdict(dict), set()
             slow.send("\r\n".join(f"SUB {LOBBY} {sid}" for sid in range(700)) + "\r\nSUB chat.lobby 700")
             Watcher(user(server, None)).until(*ids, f"#{slow.info['client_id']}")
+            await_overflow(server, slow, is_ended)
             unfinished = set(map(str, range(700)))
             while unfinished:
                 line = slow.line()
