@@ -2,6 +2,7 @@
 
 #include <algorithm>
 #include <cerrno>
+#include <set>
 #include <unordered_map>
 
 #include "jetstream/store/state.h"
@@ -12,6 +13,7 @@ namespace {
 
 constexpr uint32_t kCheckpointMagic = 0x504b4350;  // "PCKP"
 constexpr size_t kHeader = 40;
+constexpr uint64_t kMaxNextSegment = uint64_t{1} << 63;  // so that new ids cannot wrap around
 constexpr const char* kCopies[] = {"checkpoint.a", "checkpoint.b"};
 constexpr const char* kFresh = "checkpoint.new";
 
@@ -102,6 +104,14 @@ std::vector<std::shared_ptr<Segment>> read_segments(Reader& reader) {
     segments.push_back(std::move(segment));
   }
   return segments;
+}
+
+// An id names a segment's file, so two segments must never share one. New segments count up from `next_segment`.
+bool has_unique_segment_ids(const State& state) {
+  std::set<uint64_t> ids;
+  for (const auto& segment : state.segments)
+    if (segment->id >= state.next_segment || !ids.insert(segment->id).second) return false;
+  return state.next_segment <= kMaxNextSegment;
 }
 
 // Releases that cannot read blocks must refuse a store only while it has any.
@@ -278,7 +288,7 @@ Result<void> State::decode(std::string_view bytes) {
     const StreamId id = stream->id;
     if (!streams.emplace(id, std::move(stream)).second) return broken;
   }
-  if (!reader.at_end() || segments.empty()) return broken;
+  if (!reader.at_end() || segments.empty() || !has_unique_segment_ids(*this)) return broken;
   return {};
 }
 
