@@ -56,6 +56,12 @@ class Tally(unittest.TestCase):
         points = "1..3\n# well\nok 1 - one\n# before\nnot ok 2 - two\n# between\nnot ok 3 - three\n"
         self.assertEqual(last_words(ran("FAIL", points)), ["# before", "not ok 2 - two", "# between", "not ok 3 - three"])
 
+    def test_an_early_subtest_of_a_long_suite_is_reported(self):
+        passes = "    ok 1 - fine\n      ---\n      duration_ms: 1\n      ...\n" * 20
+        failure = ["    not ok 2 - early", "      ---", "      error: 'wanted 1'", "      ..."]
+        said = last_words(ran("FAIL", passes + "\n".join(failure) + "\n" + passes + "    1..41\nnot ok 1 - suite\n1..1\n"))
+        self.assertEqual(said, failure + ["not ok 1 - suite"])
+
     def test_skips_are_grouped_by_reason(self):
         tests = [ran("SKIP", "no library\n"), ran("FAIL", POINTS), ran("SKIP", "1..0 # skip not here: a detail\n")]
         with tempfile.TemporaryDirectory() as folder:
