@@ -166,6 +166,7 @@ describe("the module for pages", { concurrency: 4 }, () => {
     line.heal();
     await send(tab, ["mine"]);
     await shows(tab, ["ben: mine"]);
+    await isLoaded(tab);
     await tab.run(() => visitor.pipit.signOut());
     deepEqual(await tab.run(() => [visitor.state, visitor.shown, visitor.people, visitor.pipit.nats ?? "none"]), ["signed out", [], [], "none"]);
     await rejects(tab.run(() => visitor.pipit.send("chat.lobby", "nobody's")), /Nobody is signed in/);
