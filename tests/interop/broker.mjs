@@ -20,6 +20,10 @@ const binary = process.env.INTEROP_SERVER || process.env.PIPIT_SERVER ||
 
 const isBinaryGenuine = /^nats-server/.test(String(spawnSync(binary, ["-v"]).stdout));
 
+// Sets the storage limit of a configuration. By default, the `max_bytes` of all streams must fit on the free disk, so a test that
+// reserves gigabytes and writes almost nothing would depend on the machine.
+export const withStoreLimit = (config) => config.replace("jetstream {", "jetstream { max_file_store: 100GB,");
+
 // Reserves `ports` as the local ports of connections. The kernel then gives them to no process that asks for any free port,
 // but a broker can still listen on them. Resolves with the function that releases them.
 async function reserve(ports) {
@@ -135,7 +139,7 @@ export class Broker {
       `authorization { timeout: 60\n${authorization} }`,  // a busy browser may need more than 2 s for its CONNECT
       tls,
       more,
-      jetstream ? `jetstream { store_dir: "${this.storeDirectory}"\n${jetstream === true ? "" : jetstream} }` : "",
+      jetstream ? withStoreLimit(`jetstream { store_dir: "${this.storeDirectory}"\n${jetstream === true ? "" : jetstream} }`) : "",
       http ? `http: "127.0.0.1:${ports.monitor}"` : "",
       https ? `https: "127.0.0.1:${ports.monitor}"` : "",
       isGenuine ? "" : `reactors: ${reactors}`,

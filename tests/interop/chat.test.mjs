@@ -16,6 +16,7 @@ import { after, test } from "node:test";
 import { setTimeout as sleep } from "node:timers/promises";
 import { fileURLToPath } from "node:url";
 import { headers, wsconnect } from "@nats-io/nats-core";
+import { withStoreLimit } from "./broker.mjs";
 import { Chromium } from "./chromium.mjs";
 import { eventually, kTimeLimitMs, within } from "./deadline.mjs";
 import { Line } from "./line.mjs";
@@ -31,8 +32,9 @@ buildSync({ entryPoints: [here("../released/chat/chat.js")], nodePaths: [here("n
             outfile: join(folder, "public/released/chat.js") });
 const read = (name) => readFileSync(join(folder, name), "utf8");
 // Tokens expire without a leeway. A busy browser may need more than 2 s for its CONNECT.
-writeFileSync(join(folder, "chat.conf"), read("chat.conf").replace("openid {", "timeout: 60\nopenid { leeway: 0")
+writeFileSync(join(folder, "chat.conf"), withStoreLimit(read("chat.conf")).replace("openid {", "timeout: 60\nopenid { leeway: 0")
   .replace("websocket {", 'pid_file: "pid"\nwebsocket { http_api: true'));
+writeFileSync(join(folder, "hub.conf"), withStoreLimit(read("hub.conf")));
 writeFileSync(join(folder, "front.conf"), read("front.conf").replace("openid {", "timeout: 60\nopenid {"));
 
 async function ready(child, servers = 1) {

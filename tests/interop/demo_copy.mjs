@@ -5,6 +5,7 @@ import { cpSync, mkdtempSync, readFileSync, realpathSync, symlinkSync, writeFile
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { fileURLToPath } from "node:url";
+import { withStoreLimit } from "./broker.mjs";
 
 export const here = (name) => fileURLToPath(new URL(name, import.meta.url));
 export const root = realpathSync(mkdtempSync(join(tmpdir(), "pipit-demo-"))), examples = join(root, "docs/examples");
@@ -14,7 +15,7 @@ symlinkSync(here("node_modules"), join(examples, "node_modules"));
 // On a busy machine a client may need more than 2 s for its CONNECT, and a back end that is refused ends the demo.
 for (const name of ["chat", "editor", "prices", "coffee"]) {
   const file = join(examples, name, `${name}.conf`);
-  writeFileSync(file, readFileSync(file, "utf8").replace("authorization {", "authorization { timeout: 60"));
+  writeFileSync(file, withStoreLimit(readFileSync(file, "utf8")).replace("authorization {", "authorization { timeout: 60"));
 }
 
 export function startDemo(folder, floe) {

@@ -18,6 +18,7 @@ import { promisify } from "node:util";
 import { jetstreamManager } from "@nats-io/jetstream";
 import { Objm } from "@nats-io/obj";
 import { connect } from "@nats-io/transport-node";
+import { withStoreLimit } from "./broker.mjs";
 import { Chromium } from "./chromium.mjs";
 import { kTimeLimitMs, within } from "./deadline.mjs";
 
@@ -124,9 +125,9 @@ function subjectsFor(name) {
 }
 
 // The chat's configuration with what the manual adds to it, and a user for the back end.
-writeFileSync(join(folder, "more.conf"), files["chat.conf"]
+writeFileSync(join(folder, "more.conf"), withStoreLimit(files["chat.conf"])
   .replace("publish: [", () => `publish: [${kPrograms.flatMap(subjectsFor).map((subject) => `"${subject}", `).join("")}`)
-  .replace("jetstream {", `jetstream { ${/`(buckets: .*?)`/.exec(text)[1]}`)
+  .replace("jetstream {", `jetstream { ${/`(buckets: .*?)`/.exec(text)[1]},`)
   .replace("same_origin: true", `http_api: true, allowed_origins: ["${kSite}", "http://127.0.0.1:8080"]`)
   .replace("authorization {", "authorization { timeout: 60, users: [ { user: backend, password: secret } ]"));
 let broker = await startBroker("more.conf");
