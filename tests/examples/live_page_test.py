@@ -16,7 +16,7 @@ from tests.support.server_process import PATIENCE_S, check, equal, tap
 PROGRAM = Path(sys.argv[1]).resolve()
 EXAMPLES = Path(__file__).resolve().parents[2] / "docs/examples"
 PAGE = (EXAMPLES / "live/index.html").read_text()
-BURST = 400  # messages of 64 KiB: more than the kernel buffers for a socket
+BURST = 800  # messages of 64 KiB: more than the socket buffers and half of max_pending together
 
 
 @contextmanager
