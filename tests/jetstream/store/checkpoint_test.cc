@@ -114,5 +114,20 @@ TEST_CASE("a state is read back as it was written, and no prefix of it is accept
   }
 }
 
+TEST_CASE("a state is refused if a new segment could get an id that is in use") {
+  const auto is_accepted = [](uint64_t next_segment) {
+    State state(no_index);
+    state.roll(
+        std::shared_ptr<Segment>(new Segment{.id = 5, .format = {77, 123}, .capacity = 4096}),
+        nullptr);
+    state.next_segment = next_segment;
+    return State(no_index).decode(state.encode(0)).ok();
+  };
+  CHECK_FALSE(is_accepted(5));
+  CHECK(is_accepted(6));
+  CHECK(is_accepted(uint64_t{1} << 63));
+  CHECK_FALSE(is_accepted(~uint64_t{0}));  // the id after it would wrap around
+}
+
 }  // namespace
 }  // namespace pipit::js::store::checkpoint_test
