@@ -56,6 +56,10 @@ class Tally(unittest.TestCase):
         points = "1..3\n# well\nok 1 - one\n# before\nnot ok 2 - two\n# between\nnot ok 3 - three\n"
         self.assertEqual(last_words(ran("FAIL", points)), ["# before", "not ok 2 - two", "# between", "not ok 3 - three"])
 
+    def test_a_traceback_is_not_mistaken_for_a_passed_subtest(self):
+        lines = ["Traceback", "    ok, why = judge()", "ValueError", "not ok 1 - one"]
+        self.assertEqual(last_words(ran("FAIL", "\n".join(["1..1", *lines]))), lines)
+
     def test_an_early_subtest_of_a_long_suite_is_reported(self):
         passes = "    ok 1 - fine\n      ---\n      duration_ms: 1\n      ...\n" * 20
         failure = ["    not ok 2 - early", "      ---", "      error: 'wanted 1'", "      ..."]
