@@ -409,6 +409,22 @@ def case_a_change_that_the_disk_cannot_take_is_refused():
         equal(hub.subscribe("refused", qos=1), [0x80])
 
 
+def case_a_start_restores_the_filters_of_a_queue():
+    """An UNSUBSCRIBE changes the queue before it writes the record, and a crash can come between the two."""
+    with Home() as home:
+        lamp = home.keeper("lamp")
+        lamp.subscribe("kept", "restored", qos=1)
+        [queue] = home.queues()
+        lamp.goodbye()
+        config = home.api("CONSUMER.INFO.$MQTT_msgs." + queue)["config"] | {"filter_subjects": ["$MQTT.msgs.kept"]}
+        answer = home.api("CONSUMER.CREATE.$MQTT_msgs." + queue, {"stream_name": "$MQTT_msgs", "config": config})
+        equal(answer["config"]["filter_subjects"], ["$MQTT.msgs.kept"])
+        home.restart()
+        for topic in "restored", "kept":
+            home.device().publish(topic, qos=1)
+        equal(home.keeper("lamp").next().topic, "restored")
+
+
 def case_a_session_with_changes_may_subscribe_to_everything():
     with Home() as home:
         hub, lamp = home.keeper("hub"), home.device()

@@ -75,14 +75,18 @@ bool takes_all(const js::ConsumerRef& consumer) {
          consumer->filter().patterns() == std::vector{std::string(kQueueSubjects) + ">"};
 }
 
+std::vector<std::string> queue_patterns_in(std::vector<std::string> filters) {
+  for (std::string& filter : filters) filter.erase(0, kQueueSubjects.size());
+  std::ranges::sort(filters);
+  return filters;
+}
+
 QueueState state_of(const js::ConsumerSetup& consumer, const js::DeliveryState& delivery) {
   const js::ConsumerConfig config = consumer.config();
   QueueState state;
   state.is_narrowed = consumer.filter().is_narrowed();
   state.name = config.name;
-  for (const std::string& filter : config.filters())
-    state.patterns.push_back(filter.substr(std::min(kQueueSubjects.size(), filter.size())));
-  std::ranges::sort(state.patterns);
+  state.patterns = queue_patterns_in(config.filters());
   state.delivered_seq = delivery.delivered().stream;
   for (const auto& [seq, pending] : delivery.pending())
     state.unacknowledged.push_back({seq, pending.consumer_seq});
@@ -130,10 +134,12 @@ std::vector<std::string> queue_names(const Broker& broker, const Account& accoun
   return names;
 }
 
-bool takes_all_messages(const Broker& broker, const Account& account, std::string_view queue) {
+std::vector<std::string> stored_patterns(const Broker& broker, const Account& account,
+                                         std::string_view queue) {
   const js::Manager* const manager = manager_of(broker, account);
   const js::SetupRef stream = manager ? manager->catalogue().find(kQueueStream) : nullptr;
-  return stream != nullptr && takes_all(stream->consumers->find(queue));
+  const js::ConsumerRef consumer = stream ? stream->consumers->find(queue) : nullptr;
+  return queue_patterns_in(consumer ? consumer->filter().patterns() : std::vector<std::string>());
 }
 
 bool is_acking_stream(const JsApiClient& api, std::string_view stream) {
@@ -296,7 +302,9 @@ bool look_here(Reactor&, const Account&, const std::vector<std::string>&,
 }  // namespace
 
 std::vector<std::string> queue_names(const Broker&, const Account&) { return {}; }
-bool takes_all_messages(const Broker&, const Account&, std::string_view) { return false; }
+std::vector<std::string> stored_patterns(const Broker&, const Account&, std::string_view) {
+  return {};
+}
 bool is_acking_stream(const JsApiClient&, std::string_view) { return false; }
 bool exceeds_max_bytes(const JsApiClient&, std::string_view, std::string_view, std::string_view,
                        std::string_view) {

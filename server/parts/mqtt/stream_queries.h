@@ -42,8 +42,9 @@ bool is_retriable(const Result<void>& result);
 bool is_unacceptable(const Result<void>& result, const proto::Message& message);
 // The names of the consumers of $MQTT_msgs, sorted.
 std::vector<std::string> queue_names(const Broker& broker, const Account& account);
-// Whether this consumer is stored with the filter for all messages.
-bool takes_all_messages(const Broker& broker, const Account& account, std::string_view queue);
+// The patterns with which this consumer is stored, as in QueueState. Empty if it does not exist.
+std::vector<std::string> stored_patterns(const Broker& broker, const Account& account,
+                                         std::string_view queue);
 
 // Whether the stream exists and has the metadata `pipit.mqtt_ack`.
 bool is_acking_stream(const JsApiClient& api, std::string_view stream);

@@ -425,12 +425,9 @@ class Loader : public std::enable_shared_from_this<Loader> {
           hash_of_record(*session) != session->record_hash;
       realm_.upkeep().seats().be_present(*session, nullptr);
       QueueFilters wishes = queue_filters_of(*session);
-      const bool is_whole =
-          !has_new_permissions && session->record_hash != 0 && session->stored_changes == 0 &&
-          session->inherited().empty() &&
-          (wishes.empty() || std::ranges::binary_search(queues, session->consumer)) &&
-          !takes_all_messages(broker_, api_.account(),
-                              session->consumer);  // it may have to be narrowed
+      const bool is_whole = !has_new_permissions && session->record_hash != 0 &&
+                            session->stored_changes == 0 && session->inherited().empty() &&
+                            is_queue_ready(*session, wishes);
       realm_.upkeep().collect(*session, session->collected, wishes, nullptr);
       session->collected = std::move(wishes);
       if (is_whole) continue;
@@ -444,6 +441,15 @@ class Loader : public std::enable_shared_from_this<Loader> {
     for (const auto& [received, record] : std::exchange(unreleased_, {}))
       if (record.is_outdated) save_copies(*received, record.subject);
     if (saving_ == 0) copy_missed();
+  }
+
+  // A save changes the queue before the record, so an unfinished one leaves a queue that lacks some of the record's filters.
+  bool is_queue_ready(const Session& session, const QueueFilters& wishes) const {
+    const std::vector<std::string> stored =
+        stored_patterns(broker_, api_.account(), session.consumer);
+    if (stored.size() == 1 && stored.front() == ">") return false;  // it may have to be narrowed
+    return std::ranges::includes(stored,
+                                 widest_patterns(queue_patterns(session.client_id, wishes)));
   }
 
   void drop_leftovers(const std::vector<std::string>& queues) {

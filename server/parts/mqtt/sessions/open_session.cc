@@ -131,6 +131,8 @@ void OpenSession::set_queue(const QueueStats& look) {
   bool begins = false;
   for (const SessionSubscription* const sub : affected()) {
     begins |= sub->after_seq == SessionSubscription::kBeginning;
+    // Nothing is kept for a subscription that has lost its queue, so a SUBACK may grant it only after a successful save.
+    if (was_named && old == nullptr && sub->by_queue && sub->fallback_qos > 0) sub->is_new = true;
     // This also handles a recreated stream whose sequences have restarted.
     if (sub->after_seq > look.last_seq && sub->after_seq != SessionSubscription::kNotBegun)
       sub->after_seq = look.last_seq;
