@@ -22,7 +22,8 @@ TAP_PLAN = re.compile(r"^1\.\.\d+", re.MULTILINE)
 # A failed point, at any depth, and its diagnostics: comments, or lines that are indented further.
 TAP_FAILURE = re.compile(r"^( *)not ok\b.*(?:\n\1(?:#|[ \t]).*)*", re.IGNORECASE | re.MULTILINE)
 # A plan, or a passed point with the YAML block that Node prints below it.
-TAP_PLAN_OR_PASS = re.compile(r"^(?: *1\.\.\d|ok\b| +ok \d).*(?:\n +---(?:\n .*)*?\n +\.\.\.$)?", re.IGNORECASE | re.MULTILINE)
+TAP_PLAN_OR_PASS = re.compile(r"^(?: *1\.\.\d|ok\b| +ok \d).*(?:\n +---(?:\n .*)*?\n +\.\.\.$)?",
+                              re.IGNORECASE | re.MULTILINE)
 TAIL_LINES = 40
 DEAREST = 20
 
