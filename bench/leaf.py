@@ -5,7 +5,6 @@
 
 Figures: link, memory, heal, outbox. Prints a table of each with its limit, in about three minutes, and ends with status 1
 if one is missed. CPU time is that of the server's process, so other programs hardly matter for it; `outbox` needs a quiet machine.
-On two virtual cores of an AMD EPYC the outbox sent 109,000 messages a second.
 """
 
 import json
