@@ -312,13 +312,13 @@ def case_a_limit_that_a_failing_disk_hid_from_the_first_client_moves_sessions_to
 def case_a_subscription_without_a_queue_is_granted_only_with_a_new_one():
     """An UNSUBSCRIBE deletes the queue before it writes the record, so a restart can restore a subscription without one."""
     with Gated() as home:
-        home.keeper("lamp").subscribe(("restored", 1), ("live", 0))
+        home.keeper("lamp").subscribe(("restored", 1), ("live", 0), ("lowered", 1))
         [queue] = home.queues()
         with home.without_mqtt():
             check(home.api("CONSUMER.DELETE.$MQTT_msgs." + queue)["success"])
             home.disk.set_failing_writes(True)
         lamp = home.keeper("lamp")
-        equal(lamp.subscribe(("restored", 1), ("live", 1)), [0x80, 0])
+        equal(lamp.subscribe(("restored", 1), ("live", 1), ("lowered", 0)), [0x80, 0, 0])
         home.disk.set_failing_writes(False)
         wait_until(lambda: lamp.subscribe("restored", qos=1) == [1])
         lamp.goodbye()

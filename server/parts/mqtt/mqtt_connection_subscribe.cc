@@ -150,14 +150,17 @@ void MqttConnection::remember_filter(std::string_view filter, Way before) {
 }
 
 // Called when the save of the new subscriptions has ended. If it has failed, SUBACK must not promise more than a restart
-// keeps: new queued filters are refused, and existing ones keep their QoS.
+// keeps: new queued filters are refused, and existing ones keep their QoS, provided that their queue exists.
 void MqttConnection::end_moves(Subscribing& subscribing, const Result<void>& result) {
   const SessionSubscriptions& all = queue_->session().subscriptions;
+  const auto is_unstored = [lacks_queue = queue_->session().lacks_queue](const auto& sub) {
+    return sub.by_queue && (sub.is_new || (lacks_queue && sub.qos > 0 && sub.fallback_qos > 0));
+  };
   bool is_changed = false;
   for (Subscribing::One& one : subscribing.filters) {
     if (is_error(one.reason)) continue;
     const auto kept = all.find(one.filter);
-    if (!result.ok() && (kept == all.end() || (kept->is_new && kept->by_queue))) {
+    if (!result.ok() && (kept == all.end() || is_unstored(*kept))) {
       is_changed = remove_filter(one.filter) || is_changed;
       one = {one.filter, Reason::quota_exceeded, false};
       continue;

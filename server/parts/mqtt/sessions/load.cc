@@ -14,6 +14,7 @@
 #include "protocol/headers.h"
 #include "protocol/jetstream/api_requests.h"
 #include "protocol/short_hash.h"
+#include "protocol/subject.h"
 #include "server/broker/broker.h"
 #include "server/broker/reactor.h"
 #include "server/client/js_api/ordered_reader.h"
@@ -448,8 +449,11 @@ class Loader : public std::enable_shared_from_this<Loader> {
     const std::vector<std::string> stored =
         stored_patterns(broker_, api_.account(), session.consumer);
     if (stored.size() == 1 && stored.front() == ">") return false;  // it may have to be narrowed
-    return std::ranges::includes(stored,
-                                 widest_patterns(queue_patterns(session.client_id, wishes)));
+    const auto is_covered = [&stored](const std::string& wanted) {
+      const auto covers = [&](const std::string& each) { return proto::is_subset(wanted, each); };
+      return std::ranges::binary_search(stored, wanted) || std::ranges::any_of(stored, covers);
+    };
+    return std::ranges::all_of(queue_patterns(session.client_id, wishes), is_covered);
   }
 
   void drop_leftovers(const std::vector<std::string>& queues) {

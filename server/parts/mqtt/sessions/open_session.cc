@@ -131,8 +131,6 @@ void OpenSession::set_queue(const QueueStats& look) {
   bool begins = false;
   for (const SessionSubscription* const sub : affected()) {
     begins |= sub->after_seq == SessionSubscription::kBeginning;
-    // Nothing is kept for a subscription that has lost its queue, so a SUBACK may grant it only after a successful save.
-    if (was_named && old == nullptr && sub->by_queue && sub->fallback_qos > 0) sub->is_new = true;
     // This also handles a recreated stream whose sequences have restarted.
     if (sub->after_seq > look.last_seq && sub->after_seq != SessionSubscription::kNotBegun)
       sub->after_seq = look.last_seq;
@@ -147,12 +145,14 @@ void OpenSession::set_queue(const QueueStats& look) {
   const std::string name = !has_queue  ? std::string()
                            : was_named ? session.consumer
                                        : Queues::new_name(session.client_id);
+  session.lacks_queue = old == nullptr && session.inherited().empty();
   const auto then = [self = shared_from_this(), name, begins, wishes](const Result<void>& result) {
     if (!result.ok() && !name.empty()) {
       self->saved_->queue_result = result;
       return self->finish_step();
     }
     self->session_->consumer = name;
+    self->session_->lacks_queue = false;
     if (const Change* const part = self->steps_.front().change.get())
       self->collect(part->removed, part->added);
     else if (*wishes != self->session_->collected)

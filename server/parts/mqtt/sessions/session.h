@@ -34,8 +34,8 @@ struct SessionSubscription {
   mutable bool by_queue : 1 = false;
   // The filter is a shared "a/#", and the user may not read "a". Not stored: each connection finds it out.
   mutable bool without_parent : 1 = false;
-  // What remains of the subscription if the save for its SUBSCRIBE fails: nothing if it is new or has lost its queue, and
-  // otherwise at most this QoS. A successful save or a SUBACK calls confirm(). Not stored.
+  // What remains of the subscription if the save for its SUBSCRIBE fails: nothing if it is new, and otherwise at most this
+  // QoS. A successful save or a SUBACK calls confirm(). Not stored.
   mutable bool is_new : 1 = false;
   mutable uint8_t fallback_qos : 2 = 2;
   // The subscription ignores messages up to this sequence of $MQTT_msgs, which were queued for
@@ -210,6 +210,7 @@ struct Session {
   uint32_t expiry_s = 0;          // after the connection has ended; 0: the session ends with it
   uint32_t stored_changes = 0;    // the number of filters in its stored change records
   bool has_side_records = false;  // the disk may have releases or received messages of it
+  bool lacks_queue = false;       // the latest save could not create its queue
   bool is_unsaved = false;        // the latest save failed, or its will has a new date
   uint8_t remakes = 0;            // Queues::remakes() when it was last saved
 
