@@ -176,9 +176,11 @@ def check_estimate(config, grow):
 def subscribing(subject_of, each):
     def subscriptions(server, stack, numbers):
         client = stack.enter_context(closing(Client(server.port(), name="many")))
+        equal(client.flush(), [])
+        client.flush()  # an INFO follows the first PONG
         for number in numbers:
             client.send("\r\n".join(f"SUB {subject_of(n)} {n}" for n in range(number * each, (number + 1) * each)))
-        equal(client.flush(), [])
+            equal(client.flush(), [])  # a backlog would add read buffers to the real size
 
     return subscriptions
 
