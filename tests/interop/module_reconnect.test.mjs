@@ -135,6 +135,37 @@ describe("reconnecting", { concurrency: true }, () => {
     equal(line.connections, 1);
   });
 
+  test("the pauses between attempts grow during an outage", async (t) => {
+    const { ann, line } = await visit(t);
+    await ann.connected();
+    const pauses = [], { options } = ann.nats.protocol, { reconnectDelayHandler } = options;
+    options.reconnectDelayHandler = () => pauses[pauses.push(reconnectDelayHandler()) - 1];
+    line.cut();
+    await eventually(() => pauses.some((ms) => ms > 2000));
+    line.heal();
+    await eventually(() => ann.state.name === "online");
+    deepEqual([ann.states, ann.errors], [["signed out", "connecting", "online", "offline", "online"], []]);
+  });
+
+  test("a page moves back and forth between servers that differ only in their path", async (t) => {
+    const world = await start(t), lines = { "/a": await world.lineTo(), "/b": await world.lineTo() };
+    const proxy = world.own(createTcpServer((near) => near.on("error", () => {}).once("data", (head) => {
+      const far = connect(new URL(lines[String(head).split(" ")[1]].url).port, "127.0.0.1");
+      far.on("error", () => {}).on("close", () => near.destroy()).write(head);
+      near.on("close", () => far.destroy()).pipe(far).pipe(near);
+    })).listen(0, "127.0.0.1"));
+    await once(proxy, "listening");
+    const servers = Object.keys(lines).map((path) => `ws://127.0.0.1:${proxy.address().port}${path}`);
+    const ann = await world.page(Pipit, { sub: "ann" }, { servers, nats: { noRandomize: true, timeout: 5000 } });
+    await ann.connected();
+    for (const [from, to] of [["/a", "/b"], ["/b", "/a"], ["/a", "/b"]]) {
+      const { connections } = lines[to];
+      lines[to].heal();
+      lines[from].cut();
+      await eventually(() => lines[to].connections > connections && ann.state.name === "online");
+    }
+  });
+
   test("a duplicated tab that has missed renewals gets the newest login, and a separate login stays apart", async (t) => {
     const world = await start(t), logins = new RotatingLogins(), storage = new MemoryStorage(), idOf = ({ state }) => state.user.claims.jti;
     const open = (claims, loginStorage) => world.page(Pipit, claims, { login: logins.login, loginStorage });

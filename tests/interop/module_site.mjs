@@ -11,11 +11,12 @@ import { kTimeLimitMs } from "./deadline.mjs";
 export const kSecret = "a_secret_of_at_least_thirty_two_bytes";
 const here = (name) => fileURLToPath(new URL(name, import.meta.url));
 const bundles = {};
+const kClients = process.env.CLIENT_MODULES ? [process.env.CLIENT_MODULES] : [];  // see with_newest.mjs
 
 // The text of a file of this folder with all that it imports.
 export function bundleOf(name, format = "iife") {
-  return bundles[name] ??= build({ entryPoints: [here(name)], nodePaths: [here("node_modules")], bundle: true, write: false, format,
-                                   logLevel: "error" }).then(({ outputFiles }) => outputFiles[0].text);
+  return bundles[name] ??= build({ entryPoints: [here(name)], nodePaths: [...kClients, here("node_modules")], bundle: true, write: false,
+                                   format, logLevel: "error" }).then(({ outputFiles }) => outputFiles[0].text);
 }
 
 export function tokenFor(claims, seconds = 3600) {

@@ -1,6 +1,7 @@
 // Connection: keeps one identity connected. Each time online is a Session, to which all requests and subscriptions belong.
 /** @import { NatsConnection, Subscription as NatsSubscription, WsConnectionOptions } from "@nats-io/nats-core" */
 /** @import { Options, State } from "../types.js" */
+/** @import { Server } from "./hub_check.js" */
 /** @import { Call } from "./session.js" */
 import { InvalidArgumentError, wsconnect } from "@nats-io/nats-core";
 import { AddressCheck } from "./address_check.js";
@@ -8,6 +9,7 @@ import { textOf } from "./errors.js";
 import { HubCheck } from "./hub_check.js";
 import { Liveness } from "./liveness.js";
 import { decode } from "./messages.js";
+import { ServerPaths } from "./server_paths.js";
 import { Session } from "./session.js";
 import { backoffMs, kMaxRetryMs, kRequestMs, sleep } from "./timing.js";
 
@@ -17,9 +19,9 @@ const kLineTooLong = "maximum control line exceeded";
 /** Makes the client give up a connection attempt. It would wait for its timeout if the socket were only closed. @param {WebSocket} socket */
 const failAttempt = (socket) => { socket.onerror?.(new Event("error")); };
 
-/** A stand-in for an attempt that is skipped. The client never retries if its socket factory throws. */
-function failingSocket() {
-  const socket = /** @type {WebSocket} */ ({ close() {} });
+/** A stand-in for an attempt that is skipped. The client never retries if its socket factory throws. @param {string} url */
+function failingSocket(url) {
+  const socket = /** @type {WebSocket} */ ({ url, close() {} });
   setTimeout(failAttempt, 0, socket);
   return socket;
 }
@@ -31,6 +33,7 @@ export class Connection {
   #owner;
   #isClosed = false;
   #failures = 0;
+  #sessions = 0;  // that have begun
   /** @type {string | undefined} */ #refusal;  // why the server has ended this attempt or session
   /** @type {State["ban"]} */ #ban;
   /** @type {WebSocket | undefined} */ #socket;
@@ -39,7 +42,9 @@ export class Connection {
   #link = { extraSilenceMs: 0 };  // see Liveness
   #hasReachedServer = false;
   #hasReportedAddress = false;
-  /** @type {string | undefined} */ #nextServer;  // host and port for the next attempt
+  #paths;
+  #url = "";  // of #socket
+  /** @type {Server | undefined} */ #nextServer;  // for the next attempt
 
   /**
    * @param {NonNullable<Options["nats"]>} options
@@ -48,16 +53,14 @@ export class Connection {
    */
   constructor(options, owner) {
     this.#owner = owner;
+    this.#paths = new ServerPaths([options.servers ?? []].flat(), !options.noRandomize);
     this.#run({
-      timeout: kRequestMs, maxPingOut: Infinity, ...options,
+      timeout: kRequestMs, maxPingOut: Infinity, ...options, servers: [...this.#paths.servers],
       reconnect: true, maxReconnectAttempts: -1, ignoreAuthErrorAbort: true, waitOnFirstConnect: false,
       reconnectDelayHandler: () => this.#delayMs(),
       wsFactory: async (url, { timeout }) => ({ socket: await this.#attempt(url, timeout || kRequestMs), encrypted: url.startsWith("wss:") }),
-      reconnectToServer: (servers, info) => {
-        const chosen = servers.find(({ listen }) => listen === this.#nextServer);
-        this.#nextServer = undefined;
-        return chosen ?? options.reconnectToServer?.(servers, info) ?? null;
-      },
+      reconnectToServer: (servers, info) =>
+        servers.find(({ listen }) => listen === this.#nextServer?.listen) ?? options.reconnectToServer?.(servers, info) ?? null,
     });
   }
 
@@ -112,13 +115,13 @@ export class Connection {
       try {
         this.nats = await wsconnect(options);
         if (this.#isClosed) return this.nats.close();
-        this.nats.setServers([options.servers ?? []].flat());  // the client has dropped those that failed before its first connect
+        this.nats.setServers([...this.#paths.servers]);  // the client has dropped those that failed before its first connect
         this.#guard(this.nats);
         const statuses = this.nats.status();
         this.#connected(this.nats, options);
         for await (const status of statuses) {
           if (status.type === "error") this.#refused(status.error);
-          else if (status.type === "disconnect") this.#lost();
+          else if (status.type === "disconnect" && this.session) this.#lost();
           else if (status.type === "reconnect") this.#connected(this.nats, options);
         }
       } catch (error) {
@@ -140,11 +143,13 @@ export class Connection {
 
   #delayMs() { return this.#ban ? kBannedRetryMs : backoffMs(this.#failures); }
 
-  /** The client reports one reconnect for each attempt that it took. @param {NatsConnection} nats @param {WsConnectionOptions} options */
+  /** The client may report one reconnect several times. @param {NatsConnection} nats @param {WsConnectionOptions} options */
   #connected(nats, options) {
     if (this.session || this.#isClosed) return;
+    ++this.#sessions;
     this.session = new Session(nats, (bytes) => this.#liveness?.willSend(bytes));
-    new HubCheck(this.session, nats, options).betterFront(this.#owner.subjects).then((server) => {
+    const others = nats.getServers().flatMap(({ listen, src }) => this.#paths.urlsOf(src).map((url) => ({ listen, url })));
+    new HubCheck(this.session, others.filter(({ url }) => url !== this.#url), options).betterFront(this.#owner.subjects).then((server) => {
       if (server === undefined) return;
       this.#nextServer = server;
       this.reconnect("The front has lost its hub.");
@@ -200,25 +205,45 @@ export class Connection {
 
   /**
    * Resolves with the socket for one attempt. A probe gets half of the timeout, because the client hangs if it times out without a socket.
-   * @param {string} url @param {number} timeoutMs
+   * @param {string} server @param {number} timeoutMs
    */
-  async #attempt(url, timeoutMs) {
+  async #attempt(server, timeoutMs) {
+    const url = this.#paths.next(server, this.#nextServer?.url), ended = this.#watchAttempt();
+    this.#nextServer = undefined;
     const address = this.#addresses.get(url) ?? new AddressCheck(url, Math.min(Math.ceil(timeoutMs / 2), kMaxRetryMs));
     this.#addresses.set(url, address);
     const isAdmitted = await address.admits(!this.#hasReachedServer && !this.#hasReportedAddress);
-    if (!isAdmitted || this.#isClosed) return failingSocket();
-    const socket = this.#open(url);
+    if (!isAdmitted || this.#isClosed) {
+      ended();
+      return failingSocket(url);
+    }
+    const socket = this.#open(url, ended);
     address.observe(socket);
     return socket;
   }
 
   /**
+   * Returns the function to call at the end of an attempt's socket. It counts a failed reconnect, because the client's statuses
+   * cover only established connections. #run() counts the failures of a first connect.
+   */
+  #watchAttempt() {
+    const { nats } = this, sessions = this.#sessions;
+    let isCounted = !nats || nats.isClosed();
+    return () => {
+      // The timer lets the client report the server's refusal first.
+      if (!isCounted) setTimeout(() => { if (sessions === this.#sessions) this.#lost(); });
+      isCounted = true;
+    };
+  }
+
+  /**
    * Opens a socket that closes itself after a silent outage. It reports its end at once, because the client waits for that event,
    * and a browser sends it only after a handshake or a long time.
-   * @param {string} url
+   * @param {string} url @param {() => void} ended
    */
-  #open(url) {
+  #open(url, ended) {
     let socket;
+    this.#url = url;
     try {
       socket = this.#socket = new WebSocket(url);
     } catch (error) {
@@ -227,7 +252,10 @@ export class Connection {
       throw error;
     }
     const liveness = this.#liveness = new Liveness({ isOnline: () => Boolean(this.session), ping: () => this.nats?.flush(), close: () => socket.close() }, this.#link);
-    const over = () => liveness.stop();
+    const over = () => {
+      liveness.stop();
+      ended();
+    };
     socket.addEventListener("message", ({ data }) => {
       liveness.received();
       this.#hasReachedServer ||= decode(new Uint8Array(data)).startsWith("INFO");

@@ -7,26 +7,28 @@ import { codeOf, lacksHistory } from "./errors.js";
 import { kEnd } from "./messages.js";
 import { kMaxRetryMs, kPingAfterMs, kRequestMs } from "./timing.js";
 
+/** @typedef {{ listen: string, url: string }} Server `listen` is its host and port, which identify it for the client. */
+
 export class HubCheck {
   #session;
-  #nats;
+  #others;
   #options;
   /** @type {Set<string>} */ #withoutHistory = new Set();
 
-  /** @param {Session} session @param {NatsConnection} nats @param {WsConnectionOptions} options */
-  constructor(session, nats, options) {
+  /** @param {Session} session @param {Server[]} others All but the session's. @param {WsConnectionOptions} options */
+  constructor(session, others, options) {
     this.#session = session;
-    this.#nats = nats;
+    this.#others = others;
     this.#options = options;
   }
 
   /**
-   * Resolves with the host and port of a front-end server that reaches the hub, once this one has lost it. Resolves with undefined when the
+   * Resolves with a front-end server that reaches the hub, once this one has lost it. Resolves with undefined when the
    * session ends.
    * @param {() => string[]} subjects Those that the page follows, or fails to send to.
    */
   async betterFront(subjects) {
-    const session = this.#session, others = this.#nats.getServers().filter(({ listen }) => listen !== this.#nats.getServer());
+    const session = this.#session, others = this.#others;
     let failures = 0, confirmedAt = 0, { login } = session, next = Math.floor(Math.random() * others.length);
     // If the hub itself is down, all pages search in vain, so the pauses grow up to 40 s.
     while (others.length > 0 && await session.sleep(kMaxRetryMs * 2 ** Math.min(Math.max(failures - 2, 0), 3))) {
@@ -42,8 +44,8 @@ export class HubCheck {
         });
       failures = isLost ? failures + 1 : 0;
       if (!isLost || failures < 2) continue;  // one failure may be an election in the hub's cluster
-      const { src, listen } = others[next++ % others.length];
-      if (await this.#hasHub(src, subject) && session.isOpen) return listen;
+      const other = others[next++ % others.length];
+      if (await this.#hasHub(other.url, subject) && session.isOpen) return other;
     }
     return undefined;
   }
