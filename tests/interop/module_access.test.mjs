@@ -211,3 +211,45 @@ test("a document opens on request, keeps its edits while it is withdrawn, and co
   await ann.renew();
   await eventually(() => own.synced && own.saved && String(other.doc.getText()) === "ab");
 });
+
+for (const [kind, enter] of Object.entries({
+  subscribe: (page, works) => page.subscribe("chat.a", works),
+  count: (page, works) => page.count("chat.a", (count, isPartial) => isPartial || works()),
+  follow: (page, works) => page.follow("chat.a", { onMessage: works }),
+})) {
+  test(`a refusal that arrives after a renewal does not end a later ${kind}`, async (t) => {
+    const { world, doors, line, ann } = await start(t, [], {});
+    await settle(ann);
+    line.holdAnswers();
+    const early = enter(ann, () => {});
+    await eventually(() => line.heldText.includes("Permissions Violation"));
+    early.stop();
+    doors.permitted.add("a");
+    const renewed = ann.renew();
+    await eventually(() => ann.state.user.claims.rooms.includes("a"));
+    let works = false;
+    enter(ann, () => { works = true; });
+    line.releaseAnswers();
+    await renewed;
+    await settle(ann);
+    deepEqual(ann.errors, []);
+    await world.ask("chat.a", "welcome");
+    await eventually(() => works);
+  });
+}
+
+test("if a limit refuses the second subscription of a subject, the first one continues", async (t) => {
+  const { world, ann } = await start(t, ["a"], {}), heard = [];
+  await ann.renew();
+  const { protocol } = ann.nats, { sendCommand } = protocol;
+  ann.subscribe("chat.a", () => heard.push("first"));
+  protocol.sendCommand = () => {};  // the server accepts the first, and refuses the second
+  ann.subscribe("chat.a", () => heard.push("second"));
+  protocol.sendCommand = sendCommand;
+  protocol.processError(new TextEncoder().encode(`'Permissions Violation for Subscription to "chat.a": too many'`));
+  await settle(ann);
+  await world.ask("chat.a", "one");
+  await eventually(() => heard.includes("first"));
+  await eventually(async () => await world.ask("chat.a", "more") && heard.includes("second"));
+  equal(ann.errors.length, 1);
+});

@@ -27,6 +27,7 @@ export class Session {
   #willSend;
   /** @type {Set<() => void>} */ #onEnd = new Set();
   /** @type {Set<() => void>} */ #onAdvance = new Set();
+  /** @type {Map<NatsSubscription, (error: Error) => void>} */ #attempts = new Map();  // open subscriptions, oldest first, and how each fails
   /** @type {Promise<unknown>[]} */ #historyTurns = Array(kHistoryRequests).fill(Promise.resolve());
 
   /** @param {NatsConnection} nats @param {(size: number) => void} willSend Called before each request. */
@@ -106,32 +107,56 @@ export class Session {
   subscribe(subject, receive, refused, gate) {
     /** @type {NatsSubscription | undefined} */ let subscription;
     /** @type {ReturnType<typeof setTimeout> | undefined} */ let timer;
+    let isStopped = false;
+    /** @param {Error} error @param {StoredLogin | undefined} login */
+    const fail = (error, login) => {
+      unsubscribe(subscription);
+      if (reasonOf(error)) timer = setTimeout(startAfterRenewal, backoffMs(Infinity));
+      refused(error, login);
+    };
+    const unsubscribe = (/** @type {NatsSubscription | undefined} */ ending) => {
+      if (ending && this.#attempts.delete(ending)) ending.unsubscribe();
+    };
     const start = () => {
-      if (this.#nats.isClosed() || this.#nats.isDraining()) return;
+      if (isStopped || this.#nats.isClosed() || this.#nats.isDraining()) return;
       const { login } = this;
       /** @type {NatsSubscription} */ const own = subscription = this.#nats.subscribe(subject(), { callback: (error, message) => {
-        if (error && reasonOf(error)) timer = setTimeout(start, backoffMs(Infinity));
-        if (error) return refused(error, login);
-        gate.open();  // its handler may unsubscribe
-        if (!own.isClosed()) receive(message);
+        if (!error) {
+          gate.open();  // its handler may unsubscribe
+          if (!own.isClosed()) receive(message);
+          return;
+        }
+        // A refusal names only the subject, and the client ends the oldest subscription of it. A limit refuses the newest.
+        const newest = reasonOf(error) ? [...this.#attempts.keys()].filter((each) => each.getSubject() === own.getSubject()).at(-1) : own;
+        this.#attempts.get(newest ?? own)?.(error);
+        if (!this.#attempts.has(own)) return;
+        unsubscribe(own);
+        startAfterRenewal();
       } });
+      this.#attempts.set(own, (error) => fail(error, login));
       if (gate.error) this.#nats.flush().then(() => own.isClosed() || gate.open(), () => {});
+    };
+    // Until the server has accepted a renewal, refusals for the previous login may still arrive, and would end this subscription.
+    const startAfterRenewal = () => {
+      if (this.#confirmed === this.login) start();
+      else this.loginAccepted().then((isOpen) => isOpen && startAfterRenewal());
     };
     const advance = () => {
       const old = subscription;
       if (!old || old.isClosed() || old.getSubject() === subject()) return;
       start();  // first, so that the user stays present
-      old.unsubscribe();
+      unsubscribe(old);
     };
     const stop = () => {
       this.#onEnd.delete(stop);
       this.#onAdvance.delete(advance);
       clearTimeout(timer);
-      subscription?.unsubscribe();
+      isStopped = true;
+      unsubscribe(subscription);
     };
     this.#onEnd.add(stop);
     this.#onAdvance.add(advance);
-    start();
+    startAfterRenewal();
     return stop;
   }
 
