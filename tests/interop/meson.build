@@ -74,6 +74,7 @@ if node.found()
     suite: ['interop', 'jetstream'], protocol: 'tap', timeout: 200)
   test('module for pages', node, args: ['--test-reporter=tap', files('module.test.mjs')], env: interop_env,
     depends: pipit, suite: ['interop', 'jetstream'], protocol: 'tap', timeout: 300)
+  sdk_tests = ['module', 'moving_pages']
   foreach name, file : {'beyond chat': 'module_apps', 'Yjs': 'module_yjs', 'CodeMirror and React': 'module_frameworks',
                         'saving documents': 'module_saving', 'compacting documents': 'module_compact',
                         'documents at random': 'module_random', 'reconnecting': 'module_reconnect',
@@ -81,10 +82,17 @@ if node.found()
                         'large WebSocket messages on a slow link': 'module_slow_link',
                         'dashboards': 'module_dashboards', 'notifications': 'module_notifications',
                         'gaps, refusals and renewals': 'module_outcomes',
-                        'changing permissions': 'module_access'}
+                        'changing permissions': 'module_access', 'storage': 'module_storage'}
     test('module for pages, ' + name, node,
       args: ['--test-reporter=tap', '--no-warnings', '--experimental-websocket', files(file + '.test.mjs')],
       env: interop_env, depends: pipit, suite: ['interop', 'jetstream'], protocol: 'tap', timeout: 300)
+    sdk_tests += file
+  endforeach
+  # Each landing repeats the tests of connections, logins and permissions, and each release all.
+  foreach file : sdk_tests
+    is_deep = file not in ['module', 'module_access', 'module_apps', 'module_outcomes', 'module_reconnect', 'module_storage']
+    test('newest client and Node, ' + file, node, args: files('with_newest.mjs', file + '.test.mjs'), env: interop_env,
+      depends: pipit, suite: ['interop', 'jetstream'] + (is_deep ? ['deep'] : []), protocol: 'tap', timeout: 300)
   endforeach
   foreach size, rooms : {'': '12', ', full size': '600'}
     test('module for pages, many rooms' + size, node, args: ['--test-reporter=tap', files('module_rooms.test.mjs')],

@@ -19,7 +19,7 @@ import { onNetworkChange } from "./core/liveness.js";
 import { messageOf } from "./core/messages.js";
 import { markOpaque } from "./core/opaque.js";
 import { Outbox, waitingOf } from "./core/outbox.js";
-import { Store } from "./core/store.js";
+import { openStores } from "./core/store.js";
 import { kLongestTimerMs, kRequestMs, within } from "./core/timing.js";
 import { inboxOf } from "./core/token.js";
 
@@ -56,7 +56,7 @@ export class Pipit {
     this.#options = options;
     this.#servers = resolveServers(options.nats?.servers ?? options.servers ?? undefined);
     if (!this.#servers && globalThis.location) this.#report(new TypeError(kNoServers));  // such as a file: page
-    const store = new Store(options, this.#report);
+    const { unsent: store, logins } = openStores(options, this.#servers ?? [], this.#report);
     if (options.askForSubjects && options.login === undefined) throw new TypeError("The option `askForSubjects` needs `login`.");
     const access = this.#access = new Access(Boolean(options.askForSubjects), {
       account: () => this.#account,
@@ -78,7 +78,6 @@ export class Pipit {
       this.#setOwner(options.nats?.user ?? "");
       return;
     }
-    const logins = options.loginStorage === undefined ? store : new Store({ ...options, storage: options.loginStorage }, this.#report);
     const account = this.#account = new Account(options.login, logins, () => this.#setOwner(account.user?.id), this.#report, access.list);
     globalThis.addEventListener?.("storage", (event) => {
       if (!logins.isChangedBy(event, "login")) return;

@@ -30,16 +30,15 @@ export interface Options {
    */
   servers?: string | string[];
   /**
-   * Keeps the login and the waiting messages over a reload. With the default, `sessionStorage`, each tab has a login of its
-   * own. With `localStorage` all tabs share one, and it outlasts them. Null keeps nothing.
+   * Keeps the login, and unsent messages and edits. With `localStorage` all tabs share one login, and it outlasts them. Null keeps nothing.
+   * By default each tab has its own login in `sessionStorage`. Unsent data goes to `localStorage` if `login` is set, and is sent when
+   * its author next connects with the same `servers`. If `localStorage` is full or blocked, it goes to `sessionStorage`, and `onError`
+   * is told. Outside a browser, which is where `document` exists, the default keeps nothing.
    * One tab renews a shared login for all, and so do duplicated tabs.
    * That needs Web Locks, which only https:// and localhost have; elsewhere two tabs may renew at once.
    */
   storage?: Pick<Storage, "getItem" | "setItem" | "removeItem" | "key" | "length"> | null;
-  /**
-   * Keeps the login apart from `storage`. With `storage: localStorage` and `loginStorage: sessionStorage`, unsent messages and edits
-   * outlast their tab, and each tab has its own login. Default: `storage`.
-   */
+  /** Keeps the login apart from `storage`. Default: `storage`, or `sessionStorage` if that is not set. */
   loginStorage?: Options["storage"];
   /**
    * The prefix of the storage keys. Two applications of one origin need different ones. Default: "pipit".

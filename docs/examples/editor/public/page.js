@@ -8,16 +8,7 @@ const $ = (id) => document.getElementById(id);
 const make = (tag, properties) => Object.assign(document.createElement(tag), properties);
 const nameOf = (id) => id.replace("login#", "").replace(/^./u, (first) => first.toUpperCase());
 
-// Unsent edits outlast the tab, and each tab has its own login.
-function storages() {
-  try {
-    return { storage: localStorage, loginStorage: sessionStorage };
-  } catch {
-    return { storage: null };  // the browser blocks storage
-  }
-}
-
-const pipit = new Pipit({ login: kLoginService, ...storages(), onState: showLogin });
+const pipit = new Pipit({ login: kLoginService, onState: showLogin });
 let editor, opened, fault = "";
 
 function avatar(tag, name) {

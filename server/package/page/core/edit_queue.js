@@ -169,7 +169,10 @@ export class EditQueue {
     let room = own.reduce((rest, update) => missing.includes(update) ? rest : rest - sizeOf(update), kMaxKeptBytes);
     for (const update of missing.filter(({ resolve }) => resolve)) {
       const { id, owner, subject, time, frames } = update, fits = !broken.has(subject) && !update.isTooLarge && sizeOf(update) <= room;
-      if (fits) update.isTooLarge = !this.#store.set(nameOf(update), { id, owner, subject, time, base64: frames.map(toBase64) });
+      if (fits) {
+        const previous = own.slice(0, own.indexOf(update)).filter((each) => each.subject === subject).at(-1);
+        update.isTooLarge = !this.#store.set(nameOf(update), { id, owner, subject, time, base64: frames.map(toBase64) }, previous && nameOf(previous));
+      }
       if (fits && !update.isTooLarge) room -= sizeOf(update);
       else broken.add(subject);
     }

@@ -169,7 +169,8 @@ export class Outbox {
     if (own.length >= kMaxWaiting || own.reduce((sum, entry) => sum + sizeOf(entry), sizeOf(unsent)) > kMaxWaitingSize)
       throw new SendError("Too much is waiting to be sent.", unsent);
     const entry = { id, owner, subject, text, time, checked, since: serverTime - kClockMarginMs, ...extras };
-    this.#store.set(nameOf({ ...entry, data }), { ...entry, base64: data && toBase64(data) });
+    const previous = own.filter((each) => each.subject === subject).at(-1);
+    this.#store.set(nameOf({ ...entry, data }), { ...entry, base64: data && toBase64(data) }, previous && nameOf(previous));
     return new Promise((resolve, reject) => {
       const added = { ...entry, data, resolve, reject, wish: this.#page.access.wish(subject) };
       this.#entries.set(id, added);
