@@ -15,6 +15,7 @@ import signal
 import socket
 import subprocess
 import tempfile
+import time
 from pathlib import Path
 
 from tests.support.nkeys import jwt, key
@@ -183,6 +184,54 @@ def tags_and_ranges():
                   (200, b"new"))
 
 
+def a_tag_follows_the_content():
+    with site() as (server, folder), site() as (other, other_folder):
+        def tag_of(web_server, name):
+            return Web(web_server).ask("HEAD", "/" + name)[1]["ETag"]
+
+        def release(place, content, time_s):
+            for name, repeats in ("small", 1), ("huge", 3_000_000):
+                (place / name).write_bytes(b"x" * repeats + content)
+                os.utime(place / name, (time_s, time_s))
+
+        release(folder, b"1", 1)
+        release(other_folder, b"1", 2)
+        # Only then does the server remember a hash.
+        wait_until(lambda: time.time() - (folder / "huge").stat().st_ctime > 2.1)
+        tags = {name: tag_of(server, name) for name in ("small", "huge")}
+        for name, tag in tags.items():
+            equal([tag_of(server, name), tag_of(other, name)], [tag, tag])
+        for content in b"2", b"3":
+            release(folder, content, 1)
+            for name, tag in tags.items():
+                status, headers, body = Web(server).ask("GET", "/" + name, None, {"If-None-Match": tag})
+                equal((status, body[-1:]), (200, content))
+                tags[name] = headers["ETag"]
+
+
+def a_kubernetes_volume_is_served():
+    with site() as (server, folder):
+        web = Web(server)
+        (folder / ".well-known").rename(folder / "moved")
+        for name in "page.html", "assets", ".well-known":
+            (folder / name).symlink_to(f"..data/{name}")
+        for name, target in {"env": "..data/.env", "dots": "..file", "out": "..data/out"}.items():
+            (folder / name).symlink_to(target)
+        (folder / "..file").write_bytes(b"secret")
+        for version in "..2027_01", "..2027_02":
+            for name in "page.html", "assets/a.js", ".well-known/a", ".env":
+                (folder / version / name).parent.mkdir(parents=True, exist_ok=True)
+                (folder / version / name).write_text(version)
+            (folder / version / "out").symlink_to("../../secret")
+            (folder / "..new").symlink_to(version)
+            (folder / "..new").rename(folder / "..data")
+            for path in "/page.html", "/assets/a.js", "/.well-known/a":
+                equal((path, *web.ask("GET", path)[::2]), (path, 200, version.encode()))
+            for path in "/..data/page.html", f"/{version}/page.html", "/%2e%2edata/page.html", "/env", "/dots", "/out":
+                equal((path, web.status("GET", path)), (path, 404))
+        equal(web.status("GET", "/assets"), 301)
+
+
 def a_gz_beside_a_file():
     with site() as (server, folder):
         packed = gzip.compress(b"plain")
@@ -313,7 +362,8 @@ def a_router_gets_the_index() -> None:
 
 
 run([files_have_their_types, a_router_gets_the_index, nothing_outside_and_no_dot_file, no_file_of_the_server_itself, no_private_key,
-     no_log, no_jwt_of_an_operator, tags_and_ranges, a_gz_beside_a_file,
+     no_log, no_jwt_of_an_operator, tags_and_ranges, a_tag_follows_the_content, a_kubernetes_volume_is_served,
+     a_gz_beside_a_file,
      a_download_needs_no_login_and_outlasts_a_reload, a_file_that_changes_ends_its_download,
      a_reload_switches_files_and_health, head_has_no_body_and_answers_have_a_date,
      a_refusal_of_a_stream_is_an_error_status, a_gzip_body_is_inflated_or_refused])

@@ -104,6 +104,20 @@ bool is_hidden(const std::string& path, size_t root_size, std::span<const std::s
   return false;
 }
 
+// Whether a part of a resolved path begins with a dot. Folders that begin with ".." do not count, because Kubernetes keeps the
+// files of a volume in one. Neither does a first ".well-known" (RFC 8615). The path of a folder ends with '/'.
+bool has_dot_name(std::string_view path) {
+  for (bool is_first = true; !path.empty();) {
+    const size_t end = path.find('/');
+    if (!path.starts_with("..") || end == std::string_view::npos) {
+      if (path.starts_with('.') && !(is_first && path.substr(0, end) == ".well-known")) return true;
+      is_first = false;
+    }
+    path.remove_prefix(std::min(end, path.size() - 1) + 1);
+  }
+  return false;
+}
+
 // Makes a new name survive a power cut. Some file systems cannot do that, and the file is in place anyway.
 void sync_folder_of(const std::string& path) {
   const std::string name = path.substr(0, path.rfind('/') + 1) + ".";
@@ -200,12 +214,12 @@ PublicFile::PublicFile(const std::string& folder, const std::string& name,
   if (root.empty()) return;
   if (!root.ends_with('/')) root += '/';
   const std::string path = real_path(root + name);
-  const bool is_well_known = (path + '/').starts_with(root + ".well-known/");  // RFC 8615
-  if (!(path + '/').starts_with(root) ||
-      path.find("/.", root.size() - (is_well_known ? 0 : 1)) != std::string::npos ||
+  if (!(path + '/').starts_with(root)) return;
+  const uint64_t type = type_of_file(path);
+  if (has_dot_name(
+          (path + (type == S_IFDIR ? "/" : "")).substr(std::min(root.size(), path.size()))) ||
       is_hidden(path + '/', root.size(), hidden))
     return;
-  const uint64_t type = type_of_file(path);
   if (type == S_IFDIR) kind_ = Kind::folder;
   if (type != S_IFREG) return;
   // The flags matter if the file was replaced by a link or a pipe meanwhile.

@@ -64,8 +64,8 @@ class PublicFile {
   enum class Kind : uint8_t { missing, folder, file, unreadable };
 
   // Opens `name` below `folder`. It is missing if, after all links are followed, it lies outside of the folder, a part of
-  // its path there begins with a dot (except a first ".well-known"), or it is a device, a pipe or a socket. It is also
-  // missing if it, `folder` or a folder between them is one of `hidden`, by whatever name.
+  // its path there begins with a dot (except a first ".well-known", and folders that begin with ".."), or it is a device, a
+  // pipe or a socket. It is also missing if it, `folder` or a folder between them is one of `hidden`, by whatever name.
   PublicFile(const std::string& folder, const std::string& name,
              std::span<const std::string> hidden = {});
   ~PublicFile();

@@ -5,6 +5,10 @@
 #include "server/ingress/ingress.h"
 #include "transport/worker_pool.h"
 
+namespace pipit::static_files {
+class ContentHashes;
+}
+
 namespace pipit::http_api {
 
 class EventTexts;
@@ -15,6 +19,7 @@ class StreamPolls;
 // What the clients of a reactor share.
 struct Shared {
   std::shared_ptr<LoginTokens> tokens;  // the same for all reactors of a server
+  std::shared_ptr<static_files::ContentHashes> file_hashes;  // so is this
   std::shared_ptr<EventTexts> texts;
   std::shared_ptr<LingeringClose> lingering_close;
   std::shared_ptr<StreamPolls> polls;

@@ -448,13 +448,14 @@ bool HttpConnection::continue_download() {
   if (download_->is_reading() || !outbound_.empty()) return false;
   if (download_->complete())
     answer({});
-  else if (!download_->read_piece(*shared_.file_reads))
+  else if (!download_->read_piece(*shared_.file_reads, shared_.file_hashes))
     refuse({503, "no thread can be started to read the file"});
   return step_ != Step::file;
 }
 
 void HttpConnection::on_piece(std::optional<std::string> piece) {
   if (!piece) return close(CloseReason::read_error);
+  if (piece->empty()) return plan_work();
   write(*piece);
 }
 

@@ -145,12 +145,19 @@ FileAnswer::FileAnswer(std::string folder, std::vector<std::string> hidden, bool
       accepts_gzip_(accepts_gzip(head)),
       close_(close) {}
 
-std::optional<std::string> FileAnswer::next() {
+std::optional<std::string> FileAnswer::next(ContentHashes& hashes) {
   std::string bytes = std::exchange(begun_, true) ? std::string() : begin();
-  if (left_ == 0) return bytes;
+  if (complete()) return bytes;
   const net::PublicFile file(folder_, name_);
+  if (file.status() != status_) return std::nullopt;
+  if (hashing_) {
+    if (!hashes.advance(file, *hashing_)) return std::nullopt;
+    if (hashing_->bytes < status_.size) return bytes;
+    bytes = head_for(hashing_->hash);
+    hashing_.reset();
+  }
   const auto size = static_cast<size_t>(std::min<uint64_t>(left_, kPieceBytes));
-  if (file.status() != status_ || !file.read(offset_, size, bytes)) return std::nullopt;
+  if (!file.read(offset_, size, bytes)) return std::nullopt;
   offset_ += size;
   left_ -= size;
   return bytes;
@@ -178,10 +185,10 @@ std::string FileAnswer::begin() {
     extra_ += "Vary: Accept\r\n";
     if (is_navigation_) {
       name_ = "/index.html";
-      return head_for_file(net::PublicFile(folder_, name_, hidden), hidden);
+      return select(net::PublicFile(folder_, name_, hidden), hidden);
     }
   }
-  return head_for_file(file, hidden);
+  return select(file, hidden);
 }
 
 // A route may contain dots, as in /users/ann@example.org, so only a known file type marks an asset.
@@ -198,47 +205,47 @@ bool FileAnswer::is_route(const std::vector<std::string>& hidden) const {
   return !net::file_status(folder_ + name_.substr(0, end));
 }
 
-std::string FileAnswer::head_for_file(const net::PublicFile& file,
-                                      const std::vector<std::string>& hidden) {
+std::string FileAnswer::select(const net::PublicFile& file,
+                               const std::vector<std::string>& hidden) {
   using Found = net::PublicFile::Kind;
   if (file.kind() == Found::unreadable) return refusal(500, "the server cannot read this file");
   if (file.kind() != Found::file) return refusal(404, "there is no such file");
+  type_ = media_type_of(name_);
+  status_ = file.status();
   if (accepts_gzip_) {
     // A .gz file that is older than the original is stale.
     const net::PublicFile packed(folder_, name_ + ".gz", hidden);
-    if (packed.kind() == Found::file && !is_older(packed.status(), file.status()))
-      return head_for(packed.status(), true);
+    is_gzip_ = packed.kind() == Found::file && !is_older(packed.status(), status_);
+    if (is_gzip_) {
+      name_ += ".gz";
+      status_ = packed.status();
+    }
   }
-  return head_for(file.status(), false);
+  hashing_ = ContentHashes::begin(status_, net::file_change_time_ns(folder_ + name_));
+  return {};
 }
 
-std::string FileAnswer::head_for(const net::FileStatus& status, bool gzip) {
-  const std::string_view type = media_type_of(name_);
-  const std::string size = std::to_string(status.size);
-  const std::string tag = '"' + size + '-' + std::to_string(status.modified_s) + '.' +
-                          std::to_string(status.modified_ns) + (gzip ? "-gzip\"" : "\"");
+std::string FileAnswer::head_for(uint64_t hash) {
+  const std::string size = std::to_string(status_.size);
+  const std::string tag = '"' + size + '-' + std::to_string(hash) + (is_gzip_ ? "-gzip\"" : "\"");
   std::string headers =
       extra_ + "ETag: " + tag + "\r\nCache-Control: no-cache\r\nVary: Accept-Encoding\r\n";
   if (!is_matched(if_match_, tag)) return refusal(412, "the file's ETag does not match If-Match");
   if (if_none_match_ == "*" || if_none_match_.find(tag) != std::string::npos)
     return web::text_answer(304, "", headers, close_);
   std::optional<ByteRange> range;
-  if (if_range_.empty() || if_range_ == tag) range = range_in(range_, status.size);
+  if (if_range_.empty() || if_range_ == tag) range = range_in(range_, status_.size);
   if (range && range->begin == range->end)
     return refusal(416, "the requested range is outside the file",
                    "Content-Range: bytes */" + size + "\r\n");
   if (range)
     headers += "Content-Range: bytes " + std::to_string(range->begin) + '-' +
                std::to_string(range->end - 1) + '/' + size + "\r\n";
-  if (gzip) {
-    headers += "Content-Encoding: gzip\r\n";
-    name_ += ".gz";
-  }
-  const ByteRange sent = range.value_or(ByteRange{0, status.size});
-  status_ = status;
+  if (is_gzip_) headers += "Content-Encoding: gzip\r\n";
+  const ByteRange sent = range.value_or(ByteRange{0, status_.size});
   offset_ = sent.begin;
   left_ = head_only_ ? 0 : sent.end - sent.begin;
-  return web::answer_head(range ? 206 : 200, headers + "Accept-Ranges: bytes\r\n", close_, type,
+  return web::answer_head(range ? 206 : 200, headers + "Accept-Ranges: bytes\r\n", close_, type_,
                           sent.end - sent.begin);
 }
 

@@ -8,6 +8,7 @@
 #include <string>
 #include <vector>
 
+#include "server/parts/http/static_files/content_hashes.h"
 #include "transport/http/head.h"
 #include "transport/platform/file.h"
 
@@ -22,25 +23,28 @@ class FileAnswer {
   FileAnswer(std::string folder, std::vector<std::string> hidden, bool has_router,
              const net::HttpHead& head, std::string extra, bool close);
 
-  // The next bytes for the client; the first ones begin with the head. Waits for the disk. Returns nullopt if the file has changed
-  // or cannot be read any more, so the connection has to end.
-  std::optional<std::string> next();
-  bool complete() const { return begun_ && left_ == 0; }
+  // The next bytes for the client; the first ones begin with the head. They are empty while a large file is being hashed.
+  // Waits for the disk. Returns nullopt if the file has changed or cannot be read any more, so the connection has to end.
+  std::optional<std::string> next(ContentHashes& hashes);
+  bool complete() const { return begun_ && !hashing_ && left_ == 0; }
 
  private:
+  // Selects the file, or returns a refusal. So does select().
   std::string begin();
   // Whether name_, which is not served, may be a route of the application.
   bool is_route(const std::vector<std::string>& hidden) const;
-  std::string head_for_file(const net::PublicFile& file, const std::vector<std::string>& hidden);
-  std::string head_for(const net::FileStatus& status, bool gzip);
+  std::string select(const net::PublicFile& file, const std::vector<std::string>& hidden);
+  std::string head_for(uint64_t hash);
   std::string refusal(int status, const char* text, const std::string& headers = {}) const;
 
   const std::string folder_, path_, query_, range_, if_range_, if_match_, if_none_match_;
   std::string extra_;
   std::vector<std::string> hidden_;  // until begin()
   const bool has_router_, is_navigation_, head_only_, accepts_gzip_, close_;
-  bool begun_ = false;
-  std::string name_;  // of the file that is sent, below folder_
+  bool begun_ = false, is_gzip_ = false;
+  std::string_view type_;
+  std::optional<ContentHashes::Progress> hashing_;  // until the head is sent
+  std::string name_;                                // of the file that is sent, below folder_
   net::FileStatus status_;
   uint64_t offset_ = 0, left_ = 0;
 };

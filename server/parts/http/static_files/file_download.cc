@@ -34,11 +34,12 @@ bool FileDownload::is_reading() const { return state_->is_reading; }
 
 bool FileDownload::complete() const { return !is_reading() && state_->answer.complete(); }
 
-bool FileDownload::read_piece(net::WorkerPool& workers) {
+bool FileDownload::read_piece(net::WorkerPool& workers,
+                              const std::shared_ptr<ContentHashes>& hashes) {
   PIPIT_ASSERT(!is_reading() && !complete());
   state_->is_reading = true;
-  return workers.try_post([state = state_, &mailbox = reactor_.mailbox()] {
-    mailbox.post([state, piece = state->answer.next()]() mutable {
+  return workers.try_post([state = state_, hashes, &mailbox = reactor_.mailbox()] {
+    mailbox.post([state, piece = state->answer.next(*hashes)]() mutable {
       state->is_reading = false;
       if (state->receiver != nullptr) state->receiver->on_piece(std::move(piece));
     });

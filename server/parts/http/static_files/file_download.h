@@ -14,6 +14,8 @@
 
 namespace pipit::static_files {
 
+class ContentHashes;
+
 class FileDownload {
  public:
   // A client that reads nothing for this time is closed.
@@ -39,7 +41,8 @@ class FileDownload {
   // True if the receiver has got all pieces.
   bool complete() const;
   // Requires: neither of the above. `workers` are stopped before the reactor is destroyed. False: no thread can be started.
-  [[nodiscard]] bool read_piece(net::WorkerPool& workers);
+  [[nodiscard]] bool read_piece(net::WorkerPool& workers,
+                                const std::shared_ptr<ContentHashes>& hashes);
 
  private:
   struct State;
