@@ -58,12 +58,18 @@ if get_option('unity') != 'off' and cxx.get_id() == 'gcc'
 endif
 
 drop_unused = host_machine.system() == 'darwin' ? '-Wl,-dead_strip' : '-Wl,--gc-sections'
+standard_library = cxx.get_define('_LIBCPP_VERSION', prefix: '#include <version>') == '' ? 'stdc++' : 'c++'
 optimised = get_option('optimization') in ['s', '2', '3']
 if optimised
   # Debuggers and profilers need the tables. On some CPUs, code without exceptions has none by default.
   add_project_arguments('-funwind-tables', language: 'cpp')
   # Without exceptions this inline function aborts. Under its own name it could replace the copy of a program.
   add_project_arguments('-D__throw_bad_variant_access=__pipit_bad_variant_access', language: 'cpp')
+  # Without this macro, libstdc++ stores no type name for each lambda in a std::function, which saves 3 % of the size.
+  # Unlike -fno-rtti, it keeps the type information of classes, which UBSan reads in the programs that embed Pipit.
+  if standard_library == 'stdc++'
+    add_project_arguments('-U__cpp_rtti', cxx.get_id() == 'clang' ? '-Wno-builtin-macro-redefined' : [], language: 'cpp')
+  endif
   # On x86, GCC clears structures by `rep stos`, which takes longer to start than memset() takes for them. Code built for size
   # also copies strings that way, and the linker may choose its copy of a template for all folders.
   add_project_arguments(cxx.get_supported_arguments('-mstringop-strategy=libcall'), language: 'cpp')

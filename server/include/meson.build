@@ -68,7 +68,6 @@ install_headers(
 # development packages, which nobody needs who takes the shared one.
 # The linker drops the parts and calls that the program does not use.
 private_libraries = [drop_unused, '-pthread']
-standard_library = cxx.get_define('_LIBCPP_VERSION', prefix: '#include <version>') == '' ? 'stdc++' : 'c++'
 foreach dependency : mbedtls + [wslay, zlib, lz4, snappy, simdjson, libmd, libuv, libcrypt, sodium]
   if dependency.found() and dependency.type_name() == 'pkgconfig'
     library_folders += dependency.get_variable(pkgconfig: 'libdir', default_value: '')
