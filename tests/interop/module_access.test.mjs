@@ -215,7 +215,7 @@ test("a document opens on request, keeps its edits while it is withdrawn, and co
 for (const [kind, enter] of Object.entries({
   subscribe: (page, works) => page.subscribe("chat.a", works),
   count: (page, works) => page.count("chat.a", (count, isPartial) => isPartial || works()),
-  follow: (page, works) => page.follow("chat.a", { onMessage: works }),
+  follow: (page, works) => page.follow("chat.a", { onMessage() {}, onLoaded: works }),
 })) {
   test(`a refusal that arrives after a renewal does not end a later ${kind}`, async (t) => {
     const { world, doors, line, ann } = await start(t, [], {});
