@@ -103,8 +103,16 @@ const Authorization& authorization_of(const Options& options, WayIn way) {
   return options.authorization;
 }
 
+bool requires_login(const Options& options, WayIn way) {
+  return authorization_of(options, way).required() || has_leaf_users(options, way) ||
+         options.on_login != nullptr || options.auth_callout.enabled() ||
+         options.operators.enabled();
+}
+
 std::string_view no_auth_user_of(const Options& options, WayIn way) {
   if (has_leaf_users(options, way)) return {};
+  // The MQTT port may be private while the WebSocket port is public.
+  if (way == kMqttWebsocket) way = kNatsWebsocket;
   const WayRules& rules = rules_of(way);
   const Authorization& block = authorization_of(options, way);
   if (!way.is_further_listener()) return block.no_auth_user;
@@ -117,9 +125,10 @@ std::string_view no_auth_user_of(const Options& options, WayIn way) {
   return block.no_auth_user == kGlobalUser ? kGlobalUser : std::string_view();
 }
 
-bool is_user_of_a_listener(const Options& options, std::string_view name) {
-  return std::ranges::find(options.listeners, name, &ListenerOptions::no_auth_user) !=
-         options.listeners.end();
+bool is_user_of_one_port(const Options& options, std::string_view name) {
+  return name == options.mqtt.authorization.no_auth_user ||
+         std::ranges::find(options.listeners, name, &ListenerOptions::no_auth_user) !=
+             options.listeners.end();
 }
 
 const TlsOptions& tls_of(const Options& options, WayIn way) {

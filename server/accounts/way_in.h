@@ -31,6 +31,7 @@ struct WayIn {
 inline constexpr WayIn kNatsTcp{Protocol::nats, Transport::tcp};
 inline constexpr WayIn kNatsWebsocket{Protocol::nats, Transport::websocket};
 inline constexpr WayIn kMqttTcp{Protocol::mqtt, Transport::tcp};
+inline constexpr WayIn kMqttWebsocket{Protocol::mqtt, Transport::websocket};
 inline constexpr WayIn kLeafTcp{Protocol::leaf, Transport::tcp};
 inline constexpr WayIn kPageClient{Protocol::nats, Transport::websocket, WayIn::kMonitorPort};
 inline constexpr WayIn kInProcess{Protocol::nats, Transport::in_process};
@@ -83,10 +84,13 @@ inline bool has_leaf_users(const Options& options, WayIn way) {
 bool may_decide(const Options& options, WayIn way, AuthMethod method);
 // The `authorization` block for `way`. Users always come from Options::authorization.
 const Authorization& authorization_of(const Options& options, WayIn way);
-// The user for clients without credentials; empty: there is none. A further listener inherits none.
+// Whether a client has to say who it is before anything else.
+bool requires_login(const Options& options, WayIn way);
+// The user for clients without credentials; empty: there is none. A further listener inherits none. That of the `mqtt` block
+// applies only on the MQTT port; Settings::no_auth_user() adds the exception that depends on the user itself.
 std::string_view no_auth_user_of(const Options& options, WayIn way);
-// True if `name` is the no_auth_user of an entry of Options::listeners.
-bool is_user_of_a_listener(const Options& options, std::string_view name);
+// True if `name` is the no_auth_user of the `mqtt` block, or of an entry of Options::listeners.
+bool is_user_of_one_port(const Options& options, std::string_view name);
 const TlsOptions& tls_of(const Options& options, WayIn way);
 // True if the certificate of a client names its user.
 bool maps_certificates(const Options& options, WayIn way);

@@ -93,6 +93,15 @@ Settings::Settings(Options now, int64_t since, std::shared_ptr<PermissionSets> p
       sets(std::move(permission_sets)),
       since_wall_ns(since) {}
 
+std::string_view Settings::no_auth_user(WayIn way) const {
+  if (const std::string& name = options.mqtt.authorization.no_auth_user;
+      way == kMqttWebsocket && !name.empty())
+    if (const User* const user = users.find_login(name);
+        user != nullptr && !user->connection_types.empty() && may_use(*user, way))
+      return name;
+  return no_auth_user_of(options, way);
+}
+
 std::shared_ptr<const PermissionSet> Settings::rights_of(const User& user,
                                                          Protocol protocol) const {
   Permissions rules = with_topic_rules(user.permissions, protocol);
@@ -141,10 +150,10 @@ Login Settings::login(WayIn way, const Credentials& given) const {
     login.refusal = "the user may not use this connection type";
   else if (in_process && user->proxy_required)
     login.refusal = "the user must connect through a trusted proxy";
-  // A user that a certificate or a listener stands for has no password, and must not log in by its name alone.
+  // A user that a certificate or a port stands for has no password, and must not log in by its name alone.
   else if (!by_key && !unnamed && login.user != default_user &&
            (certificate_users_of(way).alone_vouch_for(*user) ||
-            (user->password.empty() && is_user_of_a_listener(options, login.user))))
+            (user->password.empty() && is_user_of_one_port(options, login.user))))
     login.refusal = "the user can log in only with a certificate, or as a listener's default user";
   login.known = login.refusal.empty();
   if (!login.known) return login;

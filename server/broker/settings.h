@@ -28,7 +28,8 @@ struct Settings {
   Settings(const Settings&) = delete;  // users are found in its own options
 
   const Authorization& authorization(WayIn way) const { return authorization_of(options, way); }
-  std::string_view no_auth_user(WayIn way) const { return no_auth_user_of(options, way); }
+  // no_auth_user_of(); but that of the `mqtt` block also applies on the WebSocket port if its connection types name MQTT_WS.
+  std::string_view no_auth_user(WayIn way) const;
   const TlsOptions& tls(WayIn way) const { return tls_of(options, way); }
   const Users& users_of(WayIn way) const {
     return has_leaf_users(options, way) ? leaf_users : users;
@@ -36,12 +37,7 @@ struct Settings {
   const CertificateUsers& certificate_users_of(WayIn way) const {
     return has_leaf_users(options, way) ? leaf_certificate_users : certificate_users;
   }
-  // Whether a client has to say who it is before anything else.
-  bool login_required(WayIn way) const {
-    return authorization(way).required() || has_leaf_users(options, way) ||
-           options.on_login != nullptr || options.auth_callout.enabled() ||
-           options.operators.enabled();
-  }
+  bool login_required(WayIn way) const { return requires_login(options, way); }
   // Whether INFO has something to sign.
   bool nonce_required() const {
     return users.has_keys() || options.operators.enabled() || !options.proxy_keys.empty();

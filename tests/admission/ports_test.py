@@ -80,10 +80,10 @@ def the_login_of_the_websocket_block_alone_protects_mqtt_on_its_port():
 
 
 @case()
-def no_auth_user_of_the_mqtt_block_is_for_both_transports_and_no_other_protocol():
+def no_auth_user_of_the_mqtt_block_opens_no_other_port():
     users = [{"user": "lamp", "password": "lamp"}]
     with running(PROGRAM, {"authorization": {"users": users}, "mqtt": {"no_auth_user": "lamp"}}) as broker:
-        equal(admitted(broker, NOBODY), ["mqtt", "mqtt_ws"])
+        equal(admitted(broker, NOBODY), ["mqtt"])
 
 
 @case()

@@ -342,12 +342,12 @@ def case_a_member_of_a_group_takes_no_share_of_a_parent_that_it_may_not_read():
 
 def case_deny_rules_cover_the_copies_of_messages():
     users = """mqtt { listen: 127.0.0.1:-1, no_auth_user: all }
-    authorization { users: [ { user: all }
+    authorization { users: [ { user: all, password: all }
       { user: guest, permissions { publish { deny: "doors.>" }, subscribe { deny: "doors.>" } } }
       { user: keeper, permissions { publish: "$MQTT.rmsgs.>" } } ] }"""
     with server(users) as home, NatsClient(home.port(), user="guest") as guest:
         stream = {"name": "HOME", "subjects": ["doors.code", "lamps.code"], "metadata": {"pipit.mqtt_ack": "true"}}
-        NatsClient(home.port(), user="all").request("$JS.API.STREAM.CREATE.HOME", json.dumps(stream))
+        NatsClient(home.port(), user="all", **{"pass": "all"}).request("$JS.API.STREAM.CREATE.HOME", json.dumps(stream))
         door = device(home, "door", clean=False)
         door.subscribe("+/code", qos=1)
         guest.subscribe("$MQTT.>")
