@@ -12,6 +12,8 @@ inline constexpr std::string_view kUnknownOperation = "Unknown Protocol Operatio
 inline constexpr std::string_view kControlLine = "maximum control line exceeded";
 inline constexpr std::string_view kMaxPayload = "Maximum Payload Violation";
 inline constexpr std::string_view kAuthorization = "Authorization Violation";
+// Followed by the cause and the remedy. Official clients recognise a login error by its beginning.
+inline constexpr std::string_view kProtectedMode = "Authorization Violation: protected mode: ";
 inline constexpr std::string_view kAuthTimeout = "Authentication Timeout";
 inline constexpr std::string_view kAuthExpired = "User Authentication Expired";
 inline constexpr std::string_view kAccountExpired = "Account Authentication Expired";

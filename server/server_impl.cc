@@ -9,7 +9,7 @@
 #include "server/client/inproc_clients.h"
 #include "server/config/config_memory.h"
 #include "server/config/reload_check.h"
-#include "server/ingress/open_addresses.h"
+#include "server/ingress/protected_mode.h"
 #include "server/threads/callback_scope.h"
 #include "transport/platform/error.h"
 #include "transport/platform/handover.h"
@@ -32,7 +32,8 @@ Result<void> Server::Impl::bind() {
   PIPIT_TRY(listeners_.load_certificates(options));
   PIPIT_TRY(start_parts(StartStep::before_ports));
   PIPIT_TRY(listeners_.bind(options));
-  warn_of_open_addresses(options, listeners_, broker_.log);
+  for (const std::string& text : protection_notices(broker_.settings()->options))
+    broker_.log.line(LogLevel::info, text);
   PIPIT_TRY(start_parts(StartStep::before_reactors));
   broker_.build_infos(port(kNatsTcp), port(kNatsWebsocket));
   const uint32_t reactors = std::max(options.reactors, 1U);

@@ -65,7 +65,8 @@ void ProxyStream::on_read(size_t n) {
   }
   known_ = true;
   skip_ = header.skip;
-  if (header.client) peer_ = std::move(*header.client);
+  if (header.client)
+    peer_ = {std::move(header.client->host), header.client->port, peer_.needs_login};
   if (parsed != ProxyParse::none) head_.clear();
   std::exchange(on_known_, nullptr)(header.fault);
   if (!closed_ && skip_ == 0) step_aside();

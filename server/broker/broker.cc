@@ -154,7 +154,7 @@ void Broker::build_infos(Settings& settings) const {
   info.server_name = now.server_name.empty() ? server_id : now.server_name;
   info.version = PIPIT_NATS_VERSION;
   info.go = "pipit" PIPIT_VERSION;
-  info.host = now.host;
+  info.host = bound_host(now.host);
   info.port = client_port_;
   info.headers = !now.no_header_support;
   info.max_payload = now.max_payload;
@@ -177,7 +177,7 @@ void Broker::build_infos(Settings& settings) const {
     if (address->port) info.port = *address->port;
   }
   settings.tcp_info = info;
-  info.host = now.websocket.host;
+  info.host = bound_host(now.websocket.host);
   info.port = websocket_port_;
   info.auth_required = settings.login_required(kNatsWebsocket);
   // TLS is done by the time that a client reads this, below the protocol.

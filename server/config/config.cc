@@ -158,14 +158,12 @@ void OptionsReader::websocket(const ConfigValue& v) {
   walk(v, table, {}, "websocket");
 }
 
-// Where nats-server takes 0, or no host, for "not said".
+// Where nats-server takes 0 for "not said".
 void default_for_zero(Options& o) {
   const Options standard;
   const auto fill = [](auto& field, const auto& value) {
     if (field == std::remove_cvref_t<decltype(field)>()) field = value;
   };
-  fill(o.host, standard.host);
-  fill(o.websocket.host, standard.websocket.host);
   fill(o.port, standard.port);
   fill(o.max_control_line, standard.max_control_line);
   fill(o.max_payload, standard.max_payload);

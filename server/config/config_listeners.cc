@@ -72,7 +72,6 @@ class ListenersReader : private ConfigReader {
            }},
           {"no_auth_user", text(out.no_auth_user)}},
          {}, "listeners");
-    if (out.host.empty()) out.host = ListenerOptions().host;
     if (named == nullptr) return error(v.at, kNeedsProtocol);
     protocol(*named, out.protocol);
     const bool begins_with_info = out.protocol == ListenerOptions::Protocol::nats ||
@@ -129,7 +128,7 @@ void validate_listener(const Options& options, const ListenerOptions& listener,
 void validate_distinct_addresses(const Options& options, ConfigFaults& faults) {
   std::map<std::string, const ConfigPosition*> used;
   const auto usual = [&](const std::string& host, const int& port) {
-    if (port > 0) used.emplace(join_host_port(host, port), position_of(options, port));
+    if (port > 0) used.emplace(join_host_port(bound_host(host), port), position_of(options, port));
   };
   if (!options.dont_listen) usual(options.host, options.port);
   usual(options.websocket.host, options.websocket.port);
@@ -139,7 +138,7 @@ void validate_distinct_addresses(const Options& options, ConfigFaults& faults) {
   for (const ListenerOptions& listener : options.listeners) {
     if (listener.port <= 0 && listener.unix_path.empty()) continue;
     const std::string address = listener.unix_path.empty()
-                                    ? join_host_port(listener.host, listener.port)
+                                    ? join_host_port(bound_host(listener.host), listener.port)
                                     : proto::quoted(listener.unix_path);
     const ConfigPosition* const at = position_of(options, listener.unix_path, listener.port);
     if (const auto [first, is_new] = used.emplace(address, at); !is_new)

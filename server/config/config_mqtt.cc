@@ -80,7 +80,6 @@ class MqttReader : private ConfigReader {
           "max_ack_pending does not raise the QoS 2 window of MQTT 3 clients, which stays at " +
           std::to_string(o_.max_qos2_pending) + "; set max_qos2_pending as well"));
     const MqttOptions standard;
-    if (o_.host.empty()) o_.host = standard.host;
     if (o_.ack_wait_ns == 0) o_.ack_wait_ns = standard.ack_wait_ns;
     if (o_.max_ack_pending == 0) o_.max_ack_pending = standard.max_ack_pending;
     if (o_.max_qos2_pending == 0) o_.max_qos2_pending = standard.max_qos2_pending;

@@ -30,6 +30,8 @@ std::string join_host_port(std::string_view host, int port) {
   return (brackets ? "[" : "") + std::string(host) + (brackets ? "]:" : ":") + std::to_string(port);
 }
 
+std::string bound_host(const std::string& host) { return host.empty() ? "0.0.0.0" : host; }
+
 bool is_ip_address(std::string_view host) {
   return host.find(':') != std::string_view::npos ||
          host.find_first_not_of("0123456789.") == std::string_view::npos;

@@ -14,6 +14,8 @@ struct HostPort {
 // Nothing if `text` is no such address.
 std::optional<HostPort> parse_host_port(std::string_view text);
 std::string join_host_port(std::string_view host, int port);
+// The host to which a port binds: `host`, or the wildcard if that is empty.
+std::string bound_host(const std::string& host);
 // Whether `host` is an address, and not a name.
 bool is_ip_address(std::string_view host);
 

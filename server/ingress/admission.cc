@@ -15,6 +15,7 @@
 #include "server/buffers/memory/estimates.h"
 #include "server/ingress/admission_limits.h"
 #include "server/ingress/handshake.h"
+#include "server/ingress/protected_mode.h"
 #include "server/ingress/remote_endpoint.h"
 #include "transport/http/head.h"
 #include "transport/loop.h"
@@ -201,6 +202,21 @@ bool Admission::has_default_user() const {
   return client_.way_ != kPageClient && !settings().no_auth_user(client_.way_).empty();
 }
 
+bool Admission::is_outsider() const {
+  return client_.peer().needs_login && !settings().login_required(client_.way_);
+}
+
+bool Admission::is_shut_out(bool by_settings, std::string_view user) const {
+  return client_.peer().needs_login &&
+         lacks_login(settings(), client_.way_, client_.peer_info(), by_settings, user);
+}
+
+void Admission::refuse_outsider() {
+  const std::string why = protection_text(settings().options, client_.way_);
+  log_denial(why);
+  client_.reject(CloseReason::auth_violation, std::string(proto::err::kProtectedMode).append(why));
+}
+
 // The monitoring page requires a named user if the server has authentication.
 bool Admission::lacks_name() const {
   return client_.way_ == kPageClient && unnamed_ && settings().login_required(kPageClient);
@@ -379,6 +395,7 @@ void Admission::finish_login(const LoginRequest& request, AuthResult result) {
   if (client_.way_ == kPageClient && result.grant.by_settings && !settings().users.empty() &&
       (request.connect.password.empty() || !request.connect.nkey.empty()))
     return deny("the monitoring port accepts only users with a password");
+  if (is_shut_out(result.grant.by_settings, result.grant.user)) return refuse_outsider();
   if (is_stopped_by_bans(request, result)) return;
   const bool renews = client_.accepted_;
   if (renews && (result.grant.identity != client_.details().identity ||
@@ -542,6 +559,9 @@ void Admission::on_timer(int64_t) {
   if (awaits_login_) {
     // The handshake has its own deadline, and starts this one again.
     if (client_.awaits_tls()) return;
+    // Somebody who tries the port by hand learns the real cause.
+    if (client_.way_.protocol == Protocol::nats && is_outsider() && is_shut_out(true, {}))
+      return refuse_outsider();
     return client_.reject(CloseReason::auth_timeout, proto::err::kAuthTimeout);
   }
   std::string_view error = proto::err::kAuthExpired;
@@ -680,6 +700,7 @@ void Admission::check_login_again(const Settings& before) {
   Login login = now.login(way, shown, certificate);
   const Login former = before.login(way, shown, certificate);
   if (!login.known) return turn_away(login.refusal);
+  if (is_shut_out(true, login.user)) return turn_away(protection_text(now.options, way));
   if (login.key && !former.key) return turn_away("the client sent no signature");
   if (login.proxy_required && client_.peer_info().proxy.empty()) return turn_away(kProxyRequired);
   // The auth callout may have to be asked about the user that no_auth_user names now.

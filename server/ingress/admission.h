@@ -58,6 +58,8 @@ class Admission final : private net::Timer {
   bool awaits_login() const { return awaits_login_; }
   // True if a client that sends no credentials becomes a configured user.
   bool has_default_user() const;
+  // True if protected mode refuses the client unless it logs in, although its port requires no login.
+  bool is_outsider() const;
   // Fills in missing credentials from the cookies of the HTTP request.
   void add_cookies(proto::Connect& connect) const;
   // Starts authentication, and pauses reading until it ends. `connected`: see LoginRequest.
@@ -164,6 +166,9 @@ class Admission final : private net::Timer {
   void apply_rights(std::shared_ptr<const PermissionSet> rights);
   bool filters_subscriptions(const Settings& rules) const;
   bool lacks_name() const;
+  // True if protected mode refuses the client as this user. The arguments are those of a LoginGrant.
+  bool is_shut_out(bool by_settings, std::string_view user) const;
+  void refuse_outsider();
 
   void set_expiry(int64_t unix_ns);
   int64_t expiry_ns() const;

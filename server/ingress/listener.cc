@@ -9,6 +9,7 @@
 #include "server/accounts/abuse_address.h"
 #include "server/buffers/budget/limit_sizes.h"
 #include "server/config/config_origins.h"
+#include "server/https/host_port.h"
 #include "transport/platform/error.h"
 
 namespace pipit {
@@ -52,6 +53,15 @@ std::pair<const std::string&, const int&> host_and_port(const Options& options, 
   return {options.host, options.port};
 }
 
+std::string port_name(WayIn way) {
+  if (way.is_further_listener()) return "listeners[" + std::to_string(way.listener) + "]";
+  return way == kPageClient                      ? "the monitoring port"
+         : way.transport == Transport::websocket ? "the WebSocket port"
+         : way == kMqttTcp                       ? "the MQTT port"
+         : way == kLeafTcp                       ? "the leaf node port"
+                                                 : "the client port";
+}
+
 Result<void> with_place_of_address(Result<void> bound, const Options& options,
                                    const std::string& host, const int& port) {
   if (bound.ok()) return bound;
@@ -84,8 +94,10 @@ Result<void> Listener::bind(const Options& options) {
   const auto [host, port] = host_and_port(options, way_);
   AddressFamily family = way_ == kMqttTcp ? options.mqtt.address_family : AddressFamily::any;
   if (way_.is_further_listener()) family = options.listeners[way_.listener].address_family;
-  PIPIT_TRY(with_place_of_address(socket_.bind(host, port, family), options, host, port));
-  address_ = "tcp " + host + ":" + std::to_string(socket_.port());
+  PIPIT_TRY(
+      with_place_of_address(socket_.bind(bound_host(host), port, family), options, host, port));
+  address_ = "tcp " + bound_host(host) + ":" + std::to_string(socket_.port());
+  protection_ = PortProtection(options, way_);
   return {};
 }
 
@@ -95,6 +107,7 @@ Result<void> Listener::start(net::Loop& loop, Broker& broker, const OnAccept& on
       loop,
       [this, on_accept](int fd, net::PeerAddress peer) {
         if (port() == 0) peer.host = kUnixPeer;
+        peer.needs_login = protection_.needs_login(fd, peer);
         on_accept(fd, std::move(peer), way_);
       },
       [this, &broker](int sys_errno) {
@@ -108,15 +121,6 @@ Result<void> Listener::start(net::Loop& loop, Broker& broker, const OnAccept& on
 void Listener::close() {
   file_.remove();
   socket_.close();
-}
-
-std::string Listener::name() const {
-  if (way_.is_further_listener()) return "listeners[" + std::to_string(way_.listener) + "]";
-  return way_ == kPageClient      ? "the monitoring port"
-         : way_ == kNatsWebsocket ? "the WebSocket port"
-         : way_ == kMqttTcp       ? "the MQTT port"
-         : way_ == kLeafTcp       ? "the leaf node port"
-                                  : "the client port";
 }
 
 Listeners::Listeners(const Options& options) {
@@ -176,7 +180,7 @@ Result<void> Listeners::load_certificates(const Options& options) {
       return error;
     }
     loaded[i] = std::move(context).value();
-    add_expiries(tls, all_[i].name(), expiries);
+    add_expiries(tls, port_name(all_[i].way()), expiries);
     // A reload cannot switch TLS on, so this happens before the reactors run.
     if (handshakes_ == nullptr) handshakes_ = make_handshakes(options);
   }

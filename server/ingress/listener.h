@@ -14,6 +14,7 @@
 #include "server/accounts/way_in.h"
 #include "server/broker/broker.h"
 #include "server/config/certificate_expiry.h"
+#include "server/ingress/protected_mode.h"
 #include "server/threads/mailbox.h"
 #include "transport/loop.h"
 #include "transport/platform/unix_socket_file.h"
@@ -26,6 +27,9 @@ namespace pipit {
 
 // The fields of `options` that have the address of a listener.
 std::pair<const std::string&, const int&> host_and_port(const Options& options, WayIn way);
+
+// For messages, such as "the MQTT port" or "listeners[0]".
+std::string port_name(WayIn way);
 
 // Returns `bound`, and adds to an error the position of `host` or `port` in the configuration. Both
 // are fields of `options`.
@@ -47,8 +51,6 @@ class Listener {
 
   WayIn way() const { return way_; }
   int port() const { return socket_.port(); }  // [any thread] 0: not bound, or a Unix socket
-  // For messages, such as "the MQTT port" or "listeners[0]".
-  std::string name() const;
 
  private:
   friend class Listeners;
@@ -56,6 +58,7 @@ class Listener {
   const WayIn way_;
   net::TcpListener socket_;
   net::UnixSocketFile file_;
+  PortProtection protection_;
   std::string address_;                         // for the log; empty: not bound
   std::shared_ptr<const net::TlsContext> tls_;  // under the mutex of Listeners; null: no TLS
 };

@@ -40,7 +40,8 @@ void SocketClient::before_close() { paused_.resume_all(reactor_, origin()); }
 // ---- The login.
 
 void SocketClient::greet() {
-  if (reactor_.settings().login_required(way_)) admission_.await_login();
+  if (reactor_.settings().login_required(way_) || admission_.is_outsider())
+    admission_.await_login();
   if (reactor_.settings().nonce_required()) edit_details().edit_peer().nonce = make_nonce();
 }
 

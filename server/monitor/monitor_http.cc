@@ -13,6 +13,7 @@
 #include "server/broker/broker.h"
 #include "server/broker/reactor.h"
 #include "server/buffers/budget/limit_sizes.h"
+#include "server/ingress/protected_mode.h"
 #include "server/ingress/write_progress.h"
 #include "server/monitor/hang_watch.h"
 #include "server/monitor/health.h"
@@ -335,6 +336,8 @@ struct MonitorHttp::Impl {
     const auto found = peers.find(id);
     if (found != peers.end()) found->second->answer(std::move(text), std::move(body));
   }
+  // True if protected mode refuses the peer, which has then got its answer.
+  bool refuses_other_machine(uint64_t id, bool head_only);
   std::string base_path() const;
   std::string index_page() const;
   bool shows_page(const net::HttpHead& head) const;
@@ -359,10 +362,26 @@ struct MonitorHttp::Impl {
   net::TlsScratch tls_scratch;
   std::map<uint64_t, std::unique_ptr<Peer>> peers;  // oldest first
   uint64_t last_id = 0;
+  int64_t next_refusal_line_ns = 0;
   MemberTimer<Impl> room_timer{*this, &Impl::keep_room};
   Gatherings gatherings;
   MemberTimer<Impl> lost_timer{*this, &Impl::gather_lost};
 };
+
+bool MonitorHttp::Impl::refuses_other_machine(uint64_t id, bool head_only) {
+  const auto found = peers.find(id);
+  if (found == peers.end() || !is_monitoring_closed(broker.options, found->second->address()))
+    return false;
+  const std::string why = protection_text(broker.options, kPageClient);
+  // Scrapers do not show the body, and ask again every few seconds.
+  if (now_ns() >= next_refusal_line_ns) {
+    next_refusal_line_ns = now_ns() + 60 * kNsPerSecond;
+    broker.log.line(LogLevel::warning,
+                    "Refused a request from " + found->second->address().host + ": " + why);
+  }
+  reply(id, response(403, kText, why + '\n', "", head_only));
+  return true;
+}
 
 // What the paths of all endpoints begin with, as in "/nats"; empty: nothing.
 std::string MonitorHttp::Impl::base_path() const {
@@ -409,6 +428,7 @@ void MonitorHttp::Impl::serve(uint64_t id, const net::HttpHead& head) {
     path.remove_prefix(base.size());
     if (path.empty()) path = "/";
   }
+  if (path != "/healthz" && refuses_other_machine(id, head_only)) return;
   if (path == "/subscriptionsz") path = "/subsz";
   if (std::find(kPagesNotBuilt.begin(), kPagesNotBuilt.end(), path) != kPagesNotBuilt.end())
     return reply(id,

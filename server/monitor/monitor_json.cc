@@ -95,7 +95,7 @@ void write_leafnodes(DocumentWriter& w, const Listeners& listeners, const Settin
   const LeafnodeOptions& options = settings.options.leafnodes;
   w.key("leaf").begin_object();
   if (options.port != 0) {
-    w.field("host", options.host.empty() ? "0.0.0.0" : std::string_view(options.host));
+    w.field("host", bound_host(options.host));
     w.field("port", listeners.port(kLeafTcp));
     w.field("auth_timeout", as_seconds(settings.auth_timeout_ns(kLeafTcp)));
     w.field("tls_timeout", as_seconds(options.tls.handshake_timeout_ns()));
@@ -270,7 +270,7 @@ void write_mqtt(DocumentWriter& w, const StatusSources& status, const Settings& 
   w.key("mqtt").begin_object();
   if (status.mqtt != nullptr) {
     const mqtt::Figures now = status.mqtt->figures();
-    w.field("host", mqtt.host).field("port", now.port);
+    w.field("host", bound_host(mqtt.host)).field("port", now.port);
     optional_field(w, "no_auth_user", mqtt.authorization.no_auth_user);
     const auto longest = [&settings](LoginStep step, int64_t usual_ns) {
       const bool is_slow = allows_slow_devices(settings, kMqttTcp, step);
@@ -341,7 +341,7 @@ void write_varz(DocumentWriter& w, const MonitorInput& in) {
   w.field("max_connections", o.max_connections);
   optional_field(w, "max_subscriptions", o.max_subscriptions);
   w.field("ping_interval", o.ping_interval_ns).field("ping_max", o.ping_max);
-  w.field("http_host", o.monitor_host())
+  w.field("http_host", bound_host(o.monitor_host()))
       .field("http_port", o.http_port != 0 ? in.status.monitor_port : 0);
   w.field("http_base_path", o.http_base_path);
   w.field("https_port", o.https_port != 0 ? in.status.monitor_port : 0);
@@ -355,7 +355,7 @@ void write_varz(DocumentWriter& w, const MonitorInput& in) {
   write_mqtt(w, in.status, *settings);
   w.key("websocket").begin_object();
   if (o.websocket.enabled()) {
-    w.field("host", o.websocket.host).field("port", settings->ws_info.port);
+    w.field("host", bound_host(o.websocket.host)).field("port", settings->ws_info.port);
     optional_field(w, "advertise", o.websocket.advertise);
     optional_field(w, "handshake_timeout", o.websocket.handshake_timeout_ns);
     if (o.websocket.authorization.required()) w.field("auth_timeout", seconds(kNatsWebsocket));

@@ -8,6 +8,7 @@
 #include <utility>
 
 #include "server/broker/broker.h"
+#include "server/ingress/protected_mode.h"
 #include "server/monitor/metrics.h"
 #include "server/monitor/page_access.h"
 #include "server/monitor/page_text.h"
@@ -40,11 +41,14 @@ std::optional<net::HttpHead> await_request_head(int socket, std::string& buffer,
   return std::nullopt;
 }
 
-std::string standby_response(const Broker& broker, const net::HttpHead& head, const Hangs& hangs) {
+std::string standby_response(const Broker& broker, const net::HttpHead& head, const Hangs& hangs,
+                             bool is_closed) {
   const auto respond = [&head](int status, std::string_view type, std::string_view body) {
     return net::response_head(status, "Connection: close\r\n", type, body.size())
         .append(head.method == "HEAD" ? std::string_view() : body);
   };
+  if (is_closed && !head.path().ends_with("/healthz"))
+    return respond(403, net::kPlainTextType, protection_text(broker.options, kPageClient) + '\n');
   if (head.path().ends_with("/healthz") && !hangs.has_stuck_reactor() && !broker.lame_duck)
     return respond(200, "application/json", R"({"status":"ok"})");
   if (head.path().ends_with("/metrics") && !is_from_other_site(broker.options, head)) {
@@ -88,6 +92,7 @@ bool StandbyPort::answer_one(const Hangs& hangs) {
   const int socket = listener_ < 0 ? -1 : net::accept_connection(listener_, peer);
   lock.unlock();
   if (socket < 0) return false;
+  const bool is_closed = is_monitoring_closed(broker_.options, peer);
   net::prepare_stream(socket);
   std::string buffer;
   size_t filled = 0;
@@ -98,7 +103,7 @@ bool StandbyPort::answer_one(const Hangs& hangs) {
       defer({socket, std::move(peer), buffer.substr(0, filled)}))
     return true;
   if (head) {
-    std::string text = standby_response(broker_, *head, hangs);
+    std::string text = standby_response(broker_, *head, hangs, is_closed);
     const iovec part{text.data(), text.size()};
     net::send_parts(socket, {&part, 1});  // a new socket has room for these few kilobytes
   }

@@ -41,7 +41,7 @@ size_t Connection::parse(std::string_view& bytes) {
     // Before CONNECT the first byte decides, whatever would follow (nats-server does the same).
     if (admission_.awaits_login() && parser_.between_operations() &&
         (bytes.front() | 0x20) != 'c') {
-      if (admission_.has_default_user()) {
+      if (admission_.has_default_user() || admission_.is_outsider()) {
         admission_.log_in({}, false);
       } else if (is_http_request(bytes)) {
         say_unexpected(bytes);

@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <array>
 #include <charconv>
+#include <cstdlib>
 #include <memory>
 #include <optional>
 #include <string_view>
@@ -160,7 +161,22 @@ Handle certificate(std::string TlsCertificate::*field) {
 }
 
 void set_host(Parsed& p) {
-  p.apply([v = p.value](Options& o, ProcessOptions&) { o.host = v.empty() ? Options().host : v; });
+  p.apply([v = p.value](Options& o, ProcessOptions&) { o.host = v; });
+}
+
+// The container image sets the variable, because there each client seems to come from another machine. Unlike -a, it
+// replaces no host that the user has written. The monitoring port follows the client port.
+void apply_default_host(Options& options) {
+  const char* const given = std::getenv("PIPIT_DEFAULT_HOST");
+  if (given == nullptr) return;
+  const auto fill = [given](std::string& host, int port) {
+    if (host.empty() && port != 0) host = given;
+  };
+  fill(options.host, options.port);
+  fill(options.websocket.host, options.websocket.port);
+  fill(options.mqtt.host, options.mqtt.port);
+  fill(options.leafnodes.host, options.leafnodes.port);
+  for (ListenerOptions& listener : options.listeners) fill(listener.host, listener.port);
 }
 
 void set_port(Parsed& p) {
@@ -380,7 +396,7 @@ std::string usage_text(const std::string& program) {
   return "Usage: " + program + R"( [options]
 
 Server:
-    -a, --addr, --net HOST        listen on HOST (default 0.0.0.0)
+    -a, --addr, --net HOST        listen on HOST (default: all addresses, but other machines need a login)
     -p, --port PORT               listen for clients on PORT (default 4222, -1: any free port)
     -n, --name NAME               server name (default: the server id)
     -P, --pid FILE                write the process id to FILE
@@ -441,6 +457,7 @@ The flags of nats-server for clusters and profiles only cause a warning. Routes 
 
 void apply_flags(const Flags& flags, Options& options, ProcessOptions& process) {
   for (const auto& apply : flags.overrides) apply(options, process);
+  apply_default_host(options);
   adjust_options(options);
   if (options.origins == nullptr) return;
   // No other thread has them yet.

@@ -24,6 +24,7 @@
 #include "server/config/config_paths.h"
 #include "server/https/host_port.h"
 #include "server/ingress/listener.h"
+#include "server/ingress/protected_mode.h"
 #include "server/parts/built_parts.h"
 #include "server/process/check_store.h"
 #include "server/process/commit.h"
@@ -142,6 +143,10 @@ bool has_plain_passwords(const Authorization& rules) {
   return is_plain(rules.password) || std::ranges::any_of(rules.users, is_plain, &User::password);
 }
 
+std::string bound_address(const std::string& host, int port) {
+  return join_host_port(bound_host(host), port);
+}
+
 // What there is before it runs.
 void announce(const Server& server, const Options& shown, bool plain_passwords, const Say& say) {
   if (!shown.cluster_name.empty()) say(LogLevel::info, "  Cluster:  " + shown.cluster_name);
@@ -159,20 +164,18 @@ void announce(const Server& server, const Options& shown, bool plain_passwords, 
   if (server.monitor_port() != 0)
     say(LogLevel::info, std::string(shown.https_port != 0 ? "Starting https monitor on "
                                                           : "Starting http monitor on ") +
-                            join_host_port(shown.monitor_host(), server.monitor_port()));
+                            bound_address(shown.monitor_host(), server.monitor_port()));
   if (server.leafnode_port() != 0)
-    say(LogLevel::info,
-        "Listening for leafnode connections on " +
-            join_host_port(shown.leafnodes.host.empty() ? "0.0.0.0" : shown.leafnodes.host,
-                           server.leafnode_port()));
+    say(LogLevel::info, "Listening for leafnode connections on " +
+                            bound_address(shown.leafnodes.host, server.leafnode_port()));
   if (server.mqtt_port() != 0)
     say(LogLevel::info, std::string("Listening for MQTT clients on ") +
                             (shown.mqtt.tls.enabled() ? "tls://" : "mqtt://") +
-                            join_host_port(shown.mqtt.host, server.mqtt_port()));
+                            bound_address(shown.mqtt.host, server.mqtt_port()));
   for (size_t i = 0; i < shown.listeners.size(); ++i) {
     const ListenerOptions& one = shown.listeners[i];
     const std::string address = one.unix_path.empty()
-                                    ? join_host_port(one.host, server.listener_port(i))
+                                    ? bound_address(one.host, server.listener_port(i))
                                     : "unix:" + one.unix_path;
     say(LogLevel::info, "Listening for " + std::string(protocol_name(one.protocol)) +
                             " connections on " + address + " (listeners[" + std::to_string(i) +
@@ -182,7 +185,7 @@ void announce(const Server& server, const Options& shown, bool plain_passwords, 
   const bool wss = shown.websocket.tls.enabled();
   say(LogLevel::info, std::string("Listening for websocket clients on ") +
                           (wss ? "wss://" : "ws://") +
-                          join_host_port(shown.websocket.host, server.websocket_port()));
+                          bound_address(shown.websocket.host, server.websocket_port()));
   if (!wss) say(LogLevel::warning, "Websocket not configured with TLS. DO NOT USE IN PRODUCTION!");
 }
 
@@ -212,7 +215,7 @@ std::vector<OpenPort> open_ports(const Server& server, const Options& shown) {
 
 void announce_clients(const Server& server, const Options& shown, const Say& say) {
   say(LogLevel::info,
-      "Listening for client connections on " + join_host_port(shown.host, server.client_port()));
+      "Listening for client connections on " + bound_address(shown.host, server.client_port()));
   if (shown.proxy_protocol) {
     say(LogLevel::info, "PROXY protocol enabled for client connections");
     if (shown.trusted_proxies.empty())
@@ -543,6 +546,8 @@ int run_program(int argc, char** argv, int64_t health_minute_ns) {
       print_before_log(LogLevel::error, program, loaded.error().text);
       return kExitFailed;
     }
+    for (const std::string& text : protection_notices(options))
+      print_before_log(LogLevel::warning, program, text);
     std::fprintf(stderr, "%s: configuration file %s is valid (%s)\n", program.c_str(),
                  options.config_file.c_str(), options.config_digest.c_str());
     if (flags.test_reload.empty()) return 0;

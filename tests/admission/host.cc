@@ -11,6 +11,7 @@
 //   subscribe ID SUBJECT
 //   flush ID                        the results are the subjects of all messages received so far
 //   close ID
+//   adopt FD                        hands over an inherited socket of a NATS client
 //
 // With --on_login this program decides about logins, for the users in FILE. A password may be
 // followed by "@" and the Unix time in seconds at which the login expires.
@@ -173,6 +174,11 @@ int main(int argc, char** argv) {
       std::cout << reload_host(*server.value(), read());
     else if (command == "connect")
       std::cout << connect_client(*server.value(), words, clients);
+    else if (command == "adopt")
+      std::cout
+          << (server.value()->adopt(std::stoi(next_word(words)), {}, pipit::Handover::nats).ok()
+                  ? "ok"
+                  : "error");
     else if (command == "close")
       std::cout << (clients.erase(next_word(words)) == 1 ? "ok" : "error no such client");
     else

@@ -7,6 +7,8 @@ if get_option('websocket') and get_option('mqtt').allowed() and tls_found and so
     test('admission, ' + name.replace('_', ' '), python, args: [files(name + '_test.py'), program], env: python_env,
       suite: 'admission', protocol: 'tap', timeout: 200)
   endforeach
+  test('admission, access', python, args: [files('access_test.py'), pipit, admission_host], env: python_env,
+    suite: 'admission', protocol: 'tap', timeout: 200)
   # The whole table starts almost 600 servers. In the short ones, each rule and each login run with a few of the others.
   admission_tables = {
       'table, all rules': ['password', 'bearer_jwt'],

@@ -1,7 +1,8 @@
 #!/usr/bin/env python3
 """Proves that no example lets strangers from the network in. It starts each configuration and command line of the manual,
 the man page, docs/examples and the packages in a copy of this machine (sandbox.py). On each port that is not bound to
-loopback, a client without a login has to be refused, or to have permissions that limit it.
+loopback, another machine without a login has to be refused, or to have permissions that limit it. No configuration may need
+protected mode for that, because it would then refuse the clients for which it was written.
 
     exposure_test.py PIPIT
 """
@@ -18,8 +19,9 @@ from tests.docs.markdown import CODE_SPAN
 from tests.docs.operating_test import PAGES, make_certificates
 from tests.docs.sandbox import ROOT, run_inside
 from tests.mqtt.device import Device
+from tests.support import own_network
 from tests.support.project_files import project_files
-from tests.support.server_process import Client, ServerProcess, WebSocket, check, connected, equal, tap
+from tests.support.server_process import PATIENCE_S, Client, ServerProcess, WebSocket, check, equal, tap
 
 # It replaces the `nats` images, which are open, too. A container's ports are closed until its user publishes them.
 OF_THE_IMAGE = "server/package/image/nats-server.conf"
@@ -69,10 +71,11 @@ def alone(config):
 
 
 def stranger_may_publish(kind, scheme, port):
+    wire = own_network.dial(port, PATIENCE_S)
     if kind.lower() == "mqtt":
         wrap = TLS.wrap_socket if scheme == "tls" else None
-        return Device(port, "stranger", expect=None, wrap=wrap).connack()[1] == 0
-    client = Client(WebSocket(port, tls=TLS if scheme == "wss" else None) if kind == "websocket" else connected(port))
+        return Device(wire, "stranger", expect=None, wrap=wrap).connack()[1] == 0
+    client = Client(WebSocket(wire, tls=TLS if scheme == "wss" else None) if kind == "websocket" else wire)
     if kind != "websocket" and client.info.get("tls_required"):
         client.socket = TLS.wrap_socket(client.socket)
     is_leaf = kind.startswith("leaf")
@@ -83,13 +86,14 @@ def stranger_may_publish(kind, scheme, port):
     return line == "PONG"
 
 
-def open_ports(config=None, flags=()):
+def open_ports(config=None, flags=(), may_be_protected=False):
     if config:  # it runs in a folder of its own
         config = re.sub(r'"(site\.\w+|public|docs/examples|keys\.json)"', r'"/tmp/\1"', alone(config))
     with ServerProcess("/usr/bin/pipit", config, flags) as server:
         log = server.wait_log(r"(?s)\A.*Server is ready")[0]
         listeners = LISTENER.findall(log)
         check(listeners, "it names no port:", log)
+        check(may_be_protected or "serves only loopback" not in log, "it refuses other machines:", log)
         # The log does not say whether an entry of `listeners` has TLS.
         has_tls = re.findall(r':(\d+)", tls\b', config or "")
         return [f"{kind} on {host}:{port}" for kind, scheme, host, port in listeners if host not in ("127.0.0.1", "[::1]")
@@ -97,18 +101,20 @@ def open_ports(config=None, flags=()):
 
 
 def is_closed(config=None, flags=()):
-    found = open_ports(config, flags)
+    found = open_ports(config, flags, may_be_protected=config is None)
     check(not found, "open without a login:", found)
 
 
 def open_ports_are_found():
-    equal(len(open_ports('websocket { port: 8080, no_tls: true }, mqtt { port: 1883 }, leafnodes { port: 7422 }')), 4)
-    equal(open_ports(flags=["-m", "8222"]), ["client on 0.0.0.0:4222"])
+    ports = "websocket { port: 8080, no_tls: true }, mqtt { port: 1883 }, leafnodes { port: 7422 }"
+    equal(len(open_ports(ports, ["-a", "0.0.0.0"])), 4)
+    equal(open_ports(ports, may_be_protected=True), [])
+    equal(open_ports(flags=["-a", "0.0.0.0", "-m", "8222"]), ["client on 0.0.0.0:4222"])
     check(len(configurations()) > 20 and command_lines(), "the examples are not found")
 
 
 def programs_stay_on_this_machine():
-    """Each kind of port has a host of its own, and all addresses are the default."""
+    """Each kind of port has a host of its own, and binds to all addresses by default."""
     programs = {str(block): block.text for page in PAGES.values() for block in page.blocks if block.language == "cpp"}
     programs |= {Path(name).name: (ROOT / name).read_text() for name in shipped(".cc")}
     for place, text in programs.items():
@@ -134,6 +140,7 @@ def main():
     if sys.argv[1:] != ["inside"]:
         return run_inside(sys.argv[1], sys.executable, __file__, "inside")
     os.chdir("/tmp")
+    own_network.add_addresses()
     os.environ.update(VARIABLES)
     for folder in "public", "docs/examples":
         Path(folder).mkdir(parents=True)

@@ -288,21 +288,21 @@ TEST_CASE("start_seq and start_time take effect without deliver") {
   must(js.create_consumer("Q", {.name = "w", .start_seq = 8}));
 }
 
-TEST_CASE("the log warns of a listener that is open to all addresses only by default") {
+TEST_CASE("the log names each port that serves only loopback") {
   // The server is not started, so it accepts nobody.
-  const auto warnings = [](const std::string& config) {
+  const auto notices = [](const std::string& config) {
     Lines lines;
-    must(Server::create(lines.logging(must(parse_options(config)), LogLevel::warning)));
-    return lines.count("is open to all addresses");
+    must(Server::create(lines.logging(must(parse_options(config)), LogLevel::info)));
+    return lines.count("serves only loopback");
   };
   const std::string local = "listen: \"127.0.0.1:-1\"\n";
-  CHECK(warnings(local + "listeners: [{protocol: nats, listen: -1}]") == 1);
-  CHECK(warnings(local + "listeners: [{protocol: nats, listen: \"127.0.0.1:-1\"}]") == 0);
-  CHECK(warnings(local + "listeners: [{protocol: nats, listen: \"0.0.0.0:-1\"}]") == 0);
-  CHECK(warnings("port: -1, listeners: [{protocol: nats, listen: -1}]") == 0);
-  CHECK(warnings(local + "http_port: -1") == 0);
-  if (PIPIT_WEBSOCKET) CHECK(warnings(local + "websocket {port: -1, no_tls: true}") == 1);
-  if (PIPIT_LEAF) CHECK(warnings(local + "leafnodes {port: -1}") == 1);
+  CHECK(notices(local + "listeners: [{protocol: nats, listen: -1}]") == 1);
+  CHECK(notices(local + "listeners: [{protocol: nats, listen: \"127.0.0.1:-1\"}]") == 0);
+  CHECK(notices(local + "listeners: [{protocol: nats, listen: \"0.0.0.0:-1\"}]") == 0);
+  CHECK(notices("port: -1, listeners: [{protocol: nats, listen: -1}]") == 2);
+  CHECK(notices(local + "http_port: -1") == 0);
+  if (PIPIT_WEBSOCKET) CHECK(notices(local + "websocket {port: -1, no_tls: true}") == 1);
+  if (PIPIT_LEAF) CHECK(notices(local + "leafnodes {port: -1}") == 1);
 }
 
 }  // namespace own_client_test

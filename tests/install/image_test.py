@@ -15,6 +15,7 @@ import subprocess
 import sys
 import tarfile
 import tempfile
+from contextlib import closing
 from functools import partial
 from pathlib import Path
 
@@ -24,10 +25,12 @@ from tests.docs.markdown import pages
 from tests.jetstream.api.backup_test import fetch, fill, seen
 from tests.jetstream.api.import_test import digest, names, progress, saved_progress
 from tests.jetstream.api.usual_streams import make_streams
+from tests.support import own_network
 from tests.support.jetstream_client import api
 from tests.support.nats_client import NatsClient
 from tests.support.server_process import (
     PATIENCE_S,
+    Client,
     ServerProcess,
     Skipped,
     check,
@@ -180,6 +183,23 @@ def configurations(image):
     check(output_of(image.command("-v", entrypoint=["/nats-server"])).startswith("nats-server: v2."))
 
 
+def other_machines(image):
+    """A published port is reached from the engine's bridge, which is another machine to the broker."""
+    def ping(port):
+        with closing(Client(own_network.dial(port, PATIENCE_S), protocol=0)) as client:
+            equal(client.flush(), [])
+
+    own = image.file("port: 4333\nhttp_port: 8222\n")
+    for arguments, volumes in ([], {}), (["-m", "8222"], {}), ([], {"/nats-server.conf": own}):
+        with image.start(*arguments, volumes=volumes) as server:
+            ping(server.ready().port())
+            server.execute("wget", "-q", "--spider", f"http://{own_network.SERVER}:8222/varz")
+    own = image.file('listen: "127.0.0.1:4222"\nlisteners: [ { protocol: nats, listen: 4333 } ]\n')
+    with image.start(volumes={"/nats-server.conf": own}) as server:
+        server.ready().wait_log("client connections on 127.0.0.1:4222")
+        ping(4333)
+
+
 def any_user(image):
     with image.start("-js", "-m", "8222", user=4711) as server, NatsClient(server.ready().port()) as client:
         api(client, "STREAM.CREATE.T", {"name": "T", "subjects": ["t.>"], "allow_msg_schedules": True})
@@ -226,13 +246,14 @@ def main():
             print("1..0 # SKIP needs root, namespaces, buildah, iproute2 and busybox-static")
             return
         os.execvp(NAMESPACES[0], [*NAMESPACES, sys.executable, *sys.argv])
-    subprocess.run(["ip", "link", "set", "lo", "up"], check=True)
+    own_network.add_addresses()
     os.umask(0o022)
     with tempfile.TemporaryDirectory(prefix="pipit-image-test-") as folder:
         image = Image(Path(folder), Path(sys.argv[1]).resolve())
         tap([(name, partial(case, image)) for name, case in (
             ("it serves the volume of a nats-server, which can go back to it", volume_of_nats_server),
             ("it reads the configuration where the nats images do", configurations),
+            ("it serves other machines, but keeps a written host", other_machines),
             ("it runs as any user, with time zones and a health check", any_user),
             ("it runs as the Helm chart runs it", helm_chart),
             ("it has certificates and licences", contents))])

@@ -284,7 +284,7 @@ void configurations() {
   CHECK(!wrong && wrong.error().code == pipit::Errc::invalid_config && !wrong.error().text.empty());
   // What a program relies on that sets nothing.
   const pipit::Options usual;
-  CHECK(usual.host == "0.0.0.0" && usual.port == 4222 && usual.reactors == 1 && !usual.loop);
+  CHECK(usual.host.empty() && usual.port == 4222 && usual.reactors == 1 && !usual.loop);
   CHECK(usual.max_payload == 1024 * 1024 && usual.max_pending == 64 * 1024 * 1024);
   CHECK(!usual.websocket.enabled() && !usual.jetstream.enabled && !usual.tls.enabled());
   CHECK(usual.jetstream.sync_always && usual.monitor_port() == 0);

@@ -140,8 +140,8 @@ TEST_CASE("a reload names a place only for what a file has changed") {
 
 TEST_CASE("without a host, monitoring listens where clients are heard") {
   CHECK(parsed("host: 127.0.0.1\nhttp: \":8222\"").monitor_host() == "127.0.0.1");
-  CHECK(parsed("http: \":8222\"").monitor_host() == "0.0.0.0");
-  CHECK(parsed("listen: \":4222\"").host == "0.0.0.0");
+  CHECK(parsed("http: \":8222\"").monitor_host().empty());
+  CHECK(parsed("listen: \":4222\"").host.empty());
 }
 
 TEST_CASE("a place is found by the path of its field, in whatever copy of the options") {

@@ -64,7 +64,7 @@ TEST_CASE("where a server listens: host and port apart or together") {
   CHECK(o.host == "127.0.0.1");
   CHECK(o.port == 4333);
   CHECK(good("listen: 4333").options.port == 4333);
-  CHECK(good("listen: 4333").options.host == "0.0.0.0");
+  CHECK(good("listen: 4333").options.host.empty());
   CHECK(good("listen: \"[::1]:4333\"").options.host == "::1");
   CHECK(good("listen: \":4333\"").options.port == 4333);
   CHECK(good("http: localhost:8222").options.http_host == "localhost");

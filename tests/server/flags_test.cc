@@ -65,7 +65,7 @@ TEST_CASE("a flag without a value is true, with one what Go takes for it") {
 
 TEST_CASE("each flag that says where and who") {
   for (const char* name : {"-a", "--addr", "-net"}) CHECK(applied({name, "h"}).options.host == "h");
-  CHECK(applied({"-a", ""}).options.host == "0.0.0.0");
+  CHECK(applied({"-a", ""}).options.host.empty());
   for (const char* name : {"-n", "--name", "--server_name"})
     CHECK(applied({name, "x"}).options.server_name == "x");
   for (const char* name : {"-m", "--http_port"})

@@ -85,7 +85,7 @@ def exit_codes():
 def test_of_a_configuration():
     with pipit() as server:
         file = server.folder / "x.conf"
-        file.write_text("port: 4000\n")
+        file.write_text("listen: 127.0.0.1:4000\n")
         code, out, err = run("-t", "-c", str(file))
         equal((code, out), (0, ""))
         digest = r"sha256:[0-9a-f]{64}"

@@ -12,6 +12,8 @@ namespace pipit::net {
 struct PeerAddress {
   std::string host;  // "127.0.0.1", "::1"
   uint16_t port = 0;
+  // Set by the server that has accepted the socket, from the socket's own addresses. A PROXY header does not change it.
+  bool needs_login = false;
 };
 
 struct SocketAddress {

@@ -14,7 +14,8 @@ namespace pipit::net {
 
 // A listening socket. An IPv6 socket also accepts IPv4, unless `ipv6_only` is set. After a failure, `where` names the call.
 int listen_on(const SocketAddress& address, const char*& where, bool ipv6_only = false);
-uint16_t local_port(int socket);
+SocketAddress local_address(int socket);
+inline uint16_t local_port(int socket) { return local_address(socket).port; }
 // The next connection that waits. `peer` is empty for a Unix socket.
 int accept_connection(int listener, PeerAddress& peer);
 // A socket that is connecting. Once it is writable, connect_error() is 0 or the negative errno.

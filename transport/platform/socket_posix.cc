@@ -82,10 +82,10 @@ int listen_on(const SocketAddress& address, const char*& where, bool ipv6_only) 
   return listen(socket, kListenBacklog) == 0 ? socket : close_after_failure(socket);
 }
 
-uint16_t local_port(int socket) {
+SocketAddress local_address(int socket) {
   SystemAddress own;
   getsockname(socket, own.get(), &own.size);
-  return own.ip_address().port;
+  return own.ip_address();
 }
 
 int accept_connection(int listener, PeerAddress& peer) {

@@ -140,7 +140,7 @@ struct LeafnodeOptions {
   uint32_t ping_max = 2;  // PINGs without an answer after which the connection is closed
 
   // This server as a hub: the port for leaf nodes.
-  std::string host = {};  // empty: all interfaces
+  std::string host = {};  // empty: see Options::host
   int port = 0;           // 0: leaf nodes cannot connect; -1: any free port
   // The address "host:port" that leaf nodes use to connect again; empty: the open port.
   std::string advertise = {};

@@ -14,7 +14,7 @@ namespace pipit {
 inline constexpr int64_t kNsPerMs = 1'000'000;
 inline constexpr int64_t kNsPerSecond = 1'000'000'000;
 
-// The IP versions that a listener accepts. With `any`, the hosts "0.0.0.0" and "::" accept both.
+// The IP versions that a listener accepts. With `any`, the hosts "", "0.0.0.0" and "::" accept both.
 enum class AddressFamily : uint8_t { any, ipv4, ipv6 };
 
 // Subjects that a user may use, with wildcards: "orders.*", "orders.>". `deny` takes precedence

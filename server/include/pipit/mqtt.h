@@ -35,8 +35,8 @@ struct MqttLogin {
 };
 
 struct MqttOptions {
-  std::string host = "0.0.0.0";
-  int port = 0;  // 0: MQTT is off; -1: any free port
+  std::string host = {};  // empty: see Options::host
+  int port = 0;           // 0: MQTT is off; -1: any free port
   // Where their timeouts are 0, a device has 30 s for the TLS handshake, and 30 s for its CONNECT.
   TlsOptions tls = {};
   Authorization authorization = {};  // replaces Options::authorization if required()

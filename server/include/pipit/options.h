@@ -63,8 +63,8 @@ struct ConnectionEvent {
 using EventCallback = std::function<void(const ConnectionEvent&)>;
 
 struct WebsocketOptions {
-  std::string host = "0.0.0.0";
-  int port = 0;  // 0: WebSocket is off; -1: any free port
+  std::string host = {};  // empty: see Options::host
+  int port = 0;           // 0: WebSocket is off; -1: any free port
   std::string advertise = {};
   TlsOptions tls = {};
   bool no_tls = false;
@@ -86,7 +86,7 @@ struct WebsocketOptions {
   // HTTP requests publish, send requests and read messages: docs/HTTP.md.
   bool http_api = false;
   bool sender_header = false;  // for all clients of this port: see User
-  std::string files = {};      // a folder whose files this port serves to everybody; empty: none
+  std::string files = {};      // a folder whose files this port serves without a login; empty: none
   bool healthz = false;        // this port answers GET /healthz
   // A browser that navigates to a path that `files` lacks gets /index.html.
   bool single_page_app = false;
@@ -104,7 +104,7 @@ struct WebsocketOptions {
 struct ListenerOptions {
   enum class Protocol : uint8_t { nats, websocket, mqtt, leaf };
   Protocol protocol = Protocol::nats;
-  std::string host = "0.0.0.0";
+  std::string host = {};       // empty: see Options::host
   int port = 0;                // -1: any free port
   std::string unix_path = {};  // instead of a port: the file of a Unix socket
   uint32_t mode = 0;           // permission bits of that file, such as 0660; 0: as the umask says
@@ -173,8 +173,10 @@ struct JetStreamOptions {
 };
 
 struct Options {
-  // Address, name and threads. `websocket`, `mqtt`, `leafnodes` and `listeners` have a host of their own.
-  std::string host = "0.0.0.0";
+  // The address of the client port. `websocket`, `mqtt`, `leafnodes` and `listeners` have a host of their own.
+  // A port whose host is empty listens on all addresses. Without a login, it serves only loopback, and connections that
+  // arrive at this `host`: all of them, if it is "0.0.0.0" or "::".
+  std::string host = {};
   int port = 4222;           // -1: any free port
   bool dont_listen = false;  // do not open the NATS client port; other configured ports open
   std::string client_advertise = {};
@@ -241,7 +243,7 @@ struct Options {
   JetStreamOptions jetstream = {};
 
   // Monitoring by http or by https, not both. Port 0: off; -1: any free port.
-  std::string http_host = {};  // empty: `host`
+  std::string http_host = {};  // empty: `host`; if both are, other machines get only /healthz
   int http_port = 0;
   int https_port = 0;
   const int& monitor_port() const { return http_port != 0 ? http_port : https_port; }

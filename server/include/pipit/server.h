@@ -104,9 +104,9 @@ class PIPIT_API Server {
   // [any] Passes a connected stream socket to the server. `read_already` contains all bytes that
   // the program has read from this socket, and no others: the beginning of the HTTP request, or
   // what a NATS client has sent; it may be empty. All options for client and WebSocket connections
-  // apply (limits, authorization, origins), even if no port is configured. On success Pipit owns
-  // the socket, even if it refuses the client later. After an error the caller still owns it,
-  // unchanged (on Windows perhaps non-blocking).
+  // apply (limits, authorization, origins), even if no port is configured. The peer may be on any machine, also
+  // without a login. On success Pipit owns the socket, even if it refuses the client later. After
+  // an error the caller still owns it, unchanged (on Windows perhaps non-blocking).
   Result<void> adopt(pipit_socket fd, std::span<const std::byte> read_already,
                      Handover kind) noexcept;
 

@@ -10,6 +10,7 @@
 #include "server/buffers/memory/estimates.h"
 #include "server/buffers/shared_text.h"
 #include "server/crypto/identity.h"
+#include "server/ingress/protected_mode.h"
 #include "server/parts/http/answer.h"
 #include "server/parts/http/event_texts.h"
 #include "server/parts/http/http_text.h"
@@ -436,6 +437,13 @@ Refusal HttpConnection::serve_public(const net::HttpHead& head, bool asks_health
     // This route needs no login, so only the monitoring port shows the causes.
     answer(health_answer(shared_.is_healthy(broker_), cors_, !keeps_alive_));
     return {};
+  }
+  // Where the port has a login, the files are public, because they are the page that logs in.
+  if (const Settings& now = reactor_.settings();
+      peer().needs_login && lacks_login(now, way_, peer_info(), true, now.no_auth_user(way_))) {
+    std::string why = protection_text(now.options, way_);
+    say(LogLevel::error, why);
+    return {403, std::move(why)};
   }
   download_ = std::make_unique<static_files::FileDownload>(reactor_, static_cast<Receiver&>(*this),
                                                            head, cors_, !keeps_alive_);

@@ -197,7 +197,7 @@ Result<bool> Takeover::fill_staging() {
   PIPIT_TRY(server.start());
   if (server.monitor_port() != 0)
     log(LogLevel::info, "Monitoring answers during the import on " +
-                            join_host_port(options.http_host, server.monitor_port()));
+                            join_host_port(bound_host(options.http_host), server.monitor_port()));
   Result<void> copied = copy_streams(server, options);
   if (copied) copied = write_import_record(staged_store(), streams_);
   // Check for changes before reporting an error, because a concurrently deleted file causes one.

@@ -45,7 +45,7 @@ proto::LeafInfo InboundLeafLink::info() const {
   info.server_name = own.server_name;
   info.version = own.version;
   info.go = own.go;
-  info.host = settings.options.leafnodes.host.empty() ? "0.0.0.0" : settings.options.leafnodes.host;
+  info.host = bound_host(settings.options.leafnodes.host);
   info.port = directory_.port;
   info.api_level = own.api_level;
   info.headers = info.knows_senders = own.headers;

@@ -4,6 +4,7 @@
 #include <optional>
 #include <utility>
 
+#include "server/https/host_port.h"
 #include "server/monitor/hang_watch.h"
 #include "server/monitor/health.h"
 #include "server/monitor/monitor_http.h"
@@ -38,8 +39,9 @@ class MonitorPart final : public ServerPart {
     const Options& options = context_.broker.options;
     const bool has_port = options.monitor_port() != 0;
     if (step == StartStep::before_reactors && has_port) {
-      PIPIT_TRY(with_place_of_address(http_->bind(options.monitor_host(), options.monitor_port()),
-                                      options, options.monitor_host(), options.monitor_port()));
+      PIPIT_TRY(with_place_of_address(
+          http_->bind(bound_host(options.monitor_host()), options.monitor_port()), options,
+          options.monitor_host(), options.monitor_port()));
       context_.monitor_port = http_->port();
     }
     if (step == StartStep::services) {

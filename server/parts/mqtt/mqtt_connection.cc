@@ -292,6 +292,15 @@ void MqttConnection::reject(CloseReason reason, std::string_view error) {
   else if (reason == CloseReason::max_connections || reason == CloseReason::max_subscriptions ||
            reason == CloseReason::max_account_connections)
     why = Reason::quota_exceeded;
+  if (version_ == Version::v5 && !closing_ && error.starts_with(proto::err::kProtectedMode)) {
+    proto::mqtt::PropertyWriter properties;
+    properties.text(proto::mqtt::Property::reason_string, error);
+    if (const std::string packet = connack(version_, false, why, properties);
+        max_packet_ == 0 || packet.size() <= max_packet_) {
+      send(packet);
+      return close(reason);
+    }
+  }
   // Admission logs refused logins itself.
   const std::string_view what = reason == CloseReason::auth_violation ? "" : error;
   if (state_ == State::open)

@@ -82,6 +82,7 @@ std::string address_text(const Listener& listener) {
       !ip.empty() && ip.find_first_not_of('\0') == ip.npos)
     family = ip.size() == 4 ? AddressFamily::ipv4 : AddressFamily::ipv6;
   const bool is_ipv6 = family == AddressFamily::ipv6;
+  // It is always written, because a port without a host would serve unchecked names only on loopback.
   const std::string wildcard = is_ipv6 ? "::" : "0.0.0.0";
   std::string out =
       "listen: " + config_string(join_host_port(listener.host.empty() ? wildcard : listener.host,
@@ -117,7 +118,7 @@ bool is_websocket(const ImportedListener& each) { return each.listener.websocket
 // not depend on logins, because a reload cannot move a listener.
 bool is_tcp(const ImportedListener& each) { return each.listener.port != 0 && !is_websocket(each); }
 
-// The no_auth_user of the `mqtt` block could log in by its name on the other listeners, unless it has a password.
+// The top-level no_auth_user could log in by its name on the other listeners, unless it has a password.
 bool needs_locked_password(const ImportedLogins& logins, const User& user) {
   const auto first = std::ranges::find_if(logins.listeners, is_tcp);
   return first != logins.listeners.end() && first->no_auth_user == user.name &&

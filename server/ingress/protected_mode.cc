@@ -1,0 +1,110 @@
+#include "server/ingress/protected_mode.h"
+
+#include <string>
+#include <string_view>
+#include <utility>
+#include <vector>
+
+#include "pipit/mqtt.h"
+#include "pipit/options.h"
+#include "pipit/tls.h"
+#include "server/accounts/abuse_address.h"
+#include "server/accounts/users.h"
+#include "server/accounts/way_in.h"
+#include "server/broker/peer_info.h"
+#include "server/broker/settings.h"
+#include "server/ingress/listener.h"
+#include "transport/platform/address.h"
+#include "transport/platform/socket.h"
+
+namespace pipit {
+namespace {
+
+bool is_protected_port(const Options& options, WayIn way) {
+  if (way.is_further_listener() && !options.listeners[way.listener].unix_path.empty()) return false;
+  const std::string ip = net::parse_ip(options.host);
+  const bool is_wildcard = !ip.empty() && ip.find_first_not_of('\0') == std::string::npos;
+  return host_and_port(options, way).first.empty() && !is_wildcard;
+}
+
+// The counterpart of lacks_login() for a whole way.
+bool accepts_without_login(const Options& options, WayIn way) {
+  if (tls_of(options, way).verify && !(options.allow_non_tls && way.transport == Transport::tcp))
+    return false;
+  return !requires_login(options, way) || no_auth_user_of(options, way) == kGlobalUser ||
+         mqtt_name_of(options, way) == MqttLogin::Name::unchecked;
+}
+
+// Whether the two ways use the same port.
+bool shares_port(WayIn port, WayIn way) {
+  return port == (way.transport == Transport::websocket ? way.with(Protocol::nats) : way);
+}
+
+}  // namespace
+
+PortProtection::PortProtection(const Options& options, WayIn way)
+    : is_on_(is_protected_port(options, way)) {
+  if (!is_on_ || options.host.empty()) return;
+  // A name without an address opens nothing. If the client port needs it, that port reports the error.
+  if (auto found = net::resolve(options.host, 0, net::Resolve::all))
+    chosen_ = std::move(found).value();
+}
+
+bool PortProtection::needs_login(int socket, const net::PeerAddress& peer) const {
+  if (!is_on_ || is_loopback(peer.host)) return false;
+  if (chosen_.empty()) return true;
+  // The texts are compared, because a socket of both IP versions reports an IPv4 address in its IPv6 form.
+  const std::string reached = net::ip_text(net::local_address(socket).ip);
+  bool is_chosen = false;
+  for (const net::SocketAddress& each : chosen_) is_chosen |= net::ip_text(each.ip) == reached;
+  return !is_chosen;
+}
+
+bool lacks_login(const Settings& now, WayIn way, const PeerInfo& info, bool by_settings,
+                 std::string_view user) {
+  // A port asks for a certificate only if it verifies it.
+  if (!info.tls_pin.empty()) return false;
+  if (!now.login_required(way)) return true;
+  // A client can also become the hidden user by sending its name.
+  if (by_settings) return user == kGlobalUser && !now.users.empty();
+  return mqtt_name_of(now.options, way) == MqttLogin::Name::unchecked;
+}
+
+bool is_monitoring_closed(const Options& options, const net::PeerAddress& peer) {
+  // With a top-level host, the port is bound to that.
+  return options.monitor_host().empty() && !is_loopback(peer.host);
+}
+
+std::string protection_text(const Options& options, WayIn way) {
+  const bool is_monitoring = way == kPageClient;
+  const std::string name = port_name(way);
+  std::string text = is_monitoring ? "except for /healthz, " : "without a login, ";
+  text.append(name).append(" serves only loopback");
+  if (!options.host.empty() && !is_loopback(options.host)) text.append(" and the top-level host");
+  text.append("; to open it, write an address such as 0.0.0.0 in ");
+  if (way.is_further_listener()) text.append(name);
+  text.append(way.is_further_listener() ? ".listen"
+              : is_monitoring           ? (options.https_port != 0 ? "https" : "http")
+              : way == kNatsTcp         ? "host or listen (flag -a)"
+              : way == kMqttTcp         ? "mqtt.host or mqtt.listen"
+              : way == kLeafTcp         ? "leafnodes.host or leafnodes.listen"
+                                        : "websocket.host or websocket.listen");
+  return text;
+}
+
+std::vector<std::string> protection_notices(const Options& options) {
+  std::vector<std::string> lines;
+  const std::vector<WayIn> ways = open_ways(options);
+  for (const WayIn port : open_listeners(options)) {
+    bool refuses = false;
+    for (const WayIn way : ways)
+      refuses |= shares_port(port, way) && accepts_without_login(options, way);
+    if (refuses && is_protected_port(options, port))
+      lines.push_back(protection_text(options, port));
+  }
+  if (options.monitor_port() != 0 && options.monitor_host().empty())
+    lines.push_back(protection_text(options, kPageClient));
+  return lines;
+}
+
+}  // namespace pipit
