@@ -6,6 +6,7 @@
 
 #include "jetstream/config/job_keys.h"
 #include "jetstream/config/memory_sizes.h"
+#include "jetstream/config/mqtt_streams.h"
 #include "jetstream/consumer/consumer_log.h"
 #include "jetstream/consumer/consumer_memory.h"
 #include "jetstream/consumer/message_search.h"
@@ -227,9 +228,10 @@ std::optional<ApiError> ConsumerApi::create(ConsumerChange& change, ConsumerConf
     return update(change, std::move(config));
   }
   if (request.action == ConsumerAction::update) return api_error(JsErr::consumer_does_not_exist);
-  // MQTT loads its sessions with such a consumer, so the memory limit must not refuse it.
+  // MQTT loads its sessions with such a consumer, so neither max_consumers nor the memory limit must refuse it.
   const bool is_own_reader = change.by_server && !config.is_durable();
-  if (auto full = check_room(context, *stream, config)) return full;
+  if (!is_own_reader || !is_mqtt_stream(stream->config))
+    if (auto full = check_room(context, *stream, config)) return full;
   if (auto fault = check_workqueue(*stream, config)) return fault;
   if (config.durable_name.size() > kNameBytesMax || config.name.size() > kNameBytesMax)
     return api_error(JsErr::consumer_name_too_long, std::to_string(kNameBytesMax));

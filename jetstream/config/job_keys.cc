@@ -200,8 +200,9 @@ bool is_servers_own(const StreamConfig& config) {
 }
 
 bool acks_for_mqtt(const StreamConfig& config) {
-  bool is_on = false;
-  return read_mqtt_ack(config, is_on).empty() && is_on;
+  const auto found = config.metadata.find(kMqttAckKey);
+  return !config.no_ack && !config.subjects.empty() && !is_servers_own(config) &&
+         (found == config.metadata.end() || found->second != "false");
 }
 
 std::optional<ApiError> check_job_keys(const StreamConfig& config) {

@@ -4,6 +4,7 @@
 #include <limits>
 #include <unordered_map>
 
+#include "jetstream/config/mqtt_streams.h"
 #include "jetstream/config/stream_origin_check.h"
 #include "protocol/checked.h"
 #include "protocol/go_duration.h"
@@ -244,7 +245,7 @@ Fault check_subjects(StreamConfig& config, Comparisons& comparisons) {
 
 Fault check_max_bytes(const CheckContext& context, const StreamConfig& config) {
   const AccountLimits& account = context.account;
-  if (account.max_bytes_required && config.max_bytes <= 0)
+  if (account.max_bytes_required && config.max_bytes <= 0 && !is_mqtt_stream(config))
     return api_error(JsErr::max_bytes_required);
   const int64_t limit = config.storage == StorageKind::memory ? account.memory_max_stream_bytes
                                                               : account.storage_max_stream_bytes;
@@ -307,17 +308,14 @@ int64_t account_bytes(int64_t replicas, int64_t bytes) {
 struct Reserved {
   int64_t account = 0;
   int64_t server = 0;
-  size_t streams = 0;
 };
 
 // Streams have one replica here, so that an account pays what the server does.
 Reserved reserved_by_others(const StandingStreams& streams, const StreamConfig& config) {
   Reserved reserved;
-  reserved.streams = streams.count();
   reserved.account = streams.reserved(config.storage);
   reserved.server = streams.reserved_by_all(config.storage);
   if (const StreamConfig* const old = streams.find(config.name)) {
-    --reserved.streams;
     const int64_t own = old->storage == config.storage ? std::max<int64_t>(old->max_bytes, 0) : 0;
     reserved.account -= own;
     reserved.server -= own;
@@ -325,12 +323,23 @@ Reserved reserved_by_others(const StandingStreams& streams, const StreamConfig& 
   return reserved;
 }
 
+Fault check_count(const CheckContext& context, const StreamConfig& config) {
+  if (context.account.max_streams <= 0 || is_mqtt_stream(config)) return std::nullopt;
+  size_t others = context.streams.count() - (context.streams.find(config.name) != nullptr);
+  for (const std::string_view name : kMqttStreams)
+    if (const StreamConfig* const other = context.streams.find(name))
+      others -= name != config.name && is_mqtt_stream(*other);
+  if (others < to_size(context.account.max_streams)) return std::nullopt;
+  return api_error(JsErr::maximum_streams_limit);
+}
+
 // Is there room for `bytes` more than what is reserved? -1 asks whether there is any.
 Fault check_room(const CheckContext& context, const StreamConfig& config, int64_t bytes,
                  const Reserved& reserved) {
   const AccountLimits& account = context.account;
+  // The lower limit applies to MQTT's queues, so that they follow a change of the account's.
   if (config.max_consumers > 0 && account.max_consumers > 0 &&
-      config.max_consumers > account.max_consumers)
+      config.max_consumers > account.max_consumers && !is_mqtt_stream(config))
     return api_error(JsErr::maximum_consumers_limit);
   // As in nats-server, whose first look at a request comes before the default.
   if (config.storage == StorageKind::unset) return std::nullopt;
@@ -376,6 +385,8 @@ Fault check_changes(const StreamConfig& old, const StreamConfig& config) {
 
 Fault check_room_for_update(const CheckContext& context, const StreamConfig& old,
                             const StreamConfig& config) {
+  if (is_mqtt_stream(old))
+    if (auto fault = check_count(context, config)) return fault;
   // An outbox gives up a reservation that exceeds a lowered limit.
   if (config.max_bytes <= 0 && old.metadata.contains(kOutboxKey)) return std::nullopt;
   const int64_t old_bytes = std::max<int64_t>(old.max_bytes, 0);
@@ -409,10 +420,8 @@ std::optional<ApiError> check_config(const CheckContext& context, StreamConfig& 
 }
 
 std::optional<ApiError> check_account(const CheckContext& context, const StreamConfig& config) {
-  const Reserved reserved = reserved_by_others(context.streams, config);
-  if (context.account.max_streams > 0 && reserved.streams >= to_size(context.account.max_streams))
-    return api_error(JsErr::maximum_streams_limit);
-  return check_room(context, config, config.max_bytes, reserved);
+  if (auto fault = check_count(context, config)) return fault;
+  return check_room(context, config, config.max_bytes, reserved_by_others(context.streams, config));
 }
 
 std::optional<ApiError> check_overlap(const StandingStreams& streams,

@@ -4,9 +4,9 @@
 #include <utility>
 
 #include "jetstream/config/memory_sizes.h"
+#include "jetstream/formats/message_size.h"
 #include "jetstream/formats/required_level.h"
 #include "protocol/header_edit.h"
-#include "protocol/sender_headers.h"
 #include "protocol/to_size.h"
 
 namespace pipit::js {
@@ -60,7 +60,7 @@ AtomicBatches::Step AtomicBatches::take(const StreamConfig& config, std::string_
                                         const PublishHeaders& asks, int64_t now_ns,
                                         std::shared_ptr<PublishReport> report) {
   if (config.sealed) return refusal(api_error(JsErr::sealed));
-  if (proto::exceeds_limit(headers, headers.size() + payload.size(), config.max_msg_size))
+  if (exceeds_max_msg_size(headers, payload, config.max_msg_size))
     return refusal(api_error(JsErr::message_too_large));
   if (!config.allow_atomic) return refusal(api_error(JsErr::atomic_disabled));
   const std::string_view id = asks[Header::batch_id];

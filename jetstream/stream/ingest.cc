@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <vector>
 
+#include "jetstream/formats/message_size.h"
 #include "jetstream/formats/message_ttl.h"
 #include "jetstream/schedule/schedules.h"
 #include "jetstream/setup/pattern_set.h"
@@ -180,8 +181,7 @@ Verdict apply_ttl(const StreamConfig& config, Publish& publish) {
 constexpr size_t kMaxHeaders = 65'535;
 
 Verdict check_size(const StreamConfig& config, const Publish& publish) {
-  if (proto::exceeds_limit(publish.headers, publish.headers.size() + publish.payload.size(),
-                           config.max_msg_size))
+  if (exceeds_max_msg_size(publish.headers, publish.payload, config.max_msg_size))
     return refused(JsErr::message_too_large);
   if (publish.headers.size() > kMaxHeaders) return refused(JsErr::headers_too_large);
   return {};

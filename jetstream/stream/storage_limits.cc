@@ -13,7 +13,6 @@ namespace {
 
 constexpr uint64_t kBesideMessage =
     512;  // a memory stream takes less for a message, besides its rounded size
-constexpr std::string_view kRetainedStream = "$MQTT_rmsgs";
 
 bool server_has_room(const StreamSetup& stream, uint64_t more, uint64_t ignored = 0) {
   if (stream.store_limit == nullptr) return true;
@@ -43,7 +42,8 @@ uint64_t kept_free_by(const StreamSetup& stream) {
   const bool is_outbox =
       config.retention == Retention::workqueue && config.metadata.contains(kOutboxKey);
   const bool awaits_copies = stream.name() == mqtt::kReceivedStream;
-  if (!awaits_copies && (config.max_bytes > 0 || !(is_outbox || stream.name() == kRetainedStream)))
+  if (!awaits_copies &&
+      (config.max_bytes > 0 || !(is_outbox || stream.name() == mqtt::kRetainedStream)))
     return 0;
   const auto state = stream.store->state_now(stream.id);
   return state ? state.value().bytes / (awaits_copies ? 1 : 3) : 0;

@@ -5,13 +5,13 @@
 #include <utility>
 
 #include "jetstream/archive/byte_stream.h"
+#include "jetstream/formats/message_size.h"
 #include "jetstream/formats/message_ttl.h"
 #include "jetstream/formats/publish_headers.h"
 #include "jetstream/stream/expiry.h"
 #include "jetstream/stream/storage_limits.h"
 #include "protocol/jetstream/api_errors.h"
 #include "protocol/jetstream/dead_letter.h"
-#include "protocol/sender_headers.h"
 #include "protocol/subject.h"
 
 namespace pipit::js {
@@ -57,8 +57,7 @@ Result<void> NewStream::message(const ArchivedMessage& message) {
   // An imported stream keeps messages from before its limit was lowered. Dead letters have no such
   // limit.
   if (!is_moved_ && !(stream_->receives_letters && letter::read(message.headers)) &&
-      proto::exceeds_limit(message.headers, message.headers.size() + message.payload.size(),
-                           config.max_msg_size))
+      exceeds_max_msg_size(message.headers, message.payload, config.max_msg_size))
     return archive_fault(at() + " exceeds the stream's maximum message size");
   store::NewMessage stored;
   stored.subject = message.subject;

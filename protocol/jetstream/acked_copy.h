@@ -1,4 +1,4 @@
-// The subjects by which MQTT writes to a stream that has the metadata `pipit.mqtt_ack`.
+// The subjects by which MQTT writes to a stream whose acknowledgement a PUBACK covers: see acks_for_mqtt().
 //
 // A device's message with QoS 1 or 2 is routed with proto::Skips::streams. MQTT then sends the stream a copy as a request, which
 // it can repeat without other subscribers getting the message again. Only the publisher looks at the key, once for each

@@ -12,6 +12,7 @@ inline constexpr std::string_view kQueueStream = "$MQTT_msgs";
 // If the reply subject of a publish to that stream ends with this suffix, and no consumer wants the message, the stream writes
 // nothing. It acknowledges the message immediately, with sequence 0.
 inline constexpr std::string_view kOnlyIfWanted = "~";
+inline constexpr std::string_view kRetainedStream = "$MQTT_rmsgs";
 // Holds the QoS 2 messages that wait for their PUBREL.
 inline constexpr std::string_view kReceivedStream = "$MQTT_qos2in";
 // A message leaves that stream only when its copies are stored, so the stream must not count against them. In the reply subject of

@@ -26,6 +26,7 @@
 #include "server/broker/trace/service_latency.h"
 #include "server/buffers/budget/limit_sizes.h"
 #include "server/client/inproc_clients.h"
+#include "server/config/config_listeners.h"
 #include "server/ingress/remote_endpoint.h"
 
 namespace pipit {
@@ -551,6 +552,10 @@ js::Host::Subscription JsHost::subscribe(std::string_view subject, std::string_v
 }
 
 js::Host::Subscription JsHost::subscribe_locally(std::string_view subject, js::Receiver& receiver) {
+  // Nearly every stream asks for this subscription, and a reload cannot enable MQTT.
+  if (subject.starts_with(js::kAckedCopies) &&
+      !serves(broker_.options, ListenerOptions::Protocol::mqtt))
+    return next_sid_++;
   return add_receiver(next_sid_++ | kLocalSubscription, subject, {}, receiver);
 }
 

@@ -83,7 +83,7 @@ def numbers(count):
 
 
 def case_everything_in_memory_moves_to_the_store():
-    for before, more in ((OFF, ""), ("jetstream { max_streams: 3 }", f"\nmemory_limit: {MEMORY_LIMIT}")):
+    for before, more in ((OFF, ""), ("jetstream { max_file: 0 }", f"\nmemory_limit: {MEMORY_LIMIT}")):
         with Home(top=account(before) + more) as home:
             offline(home, "behind", "x")
             offline(home, "worker", "$share/all/x")
@@ -204,9 +204,9 @@ def case_a_stop_while_a_move_reads_the_store_loses_nothing():
         equal(received(home, home.keeper("lamp")), ["stored", "in memory"])
 
 
-def case_a_stop_repeats_a_move_that_had_no_room():
-    with Home(top=account("jetstream { max_streams: 4 }")) as home:
-        home.api("STREAM.CREATE.OTHER", {"name": "OTHER"})
+def case_a_stop_repeats_a_move_whose_streams_were_refused():
+    with Home(top=account(ON)) as home:
+        home.api("STREAM.CREATE.OTHER", {"name": "OTHER", "subjects": ["$MQTT.qos2.in.>"]})
         offline(home, "lamp", "x")
         publish(home, "x", "in memory")
         home.wait_log("are kept in memory only")
@@ -225,6 +225,7 @@ def case_a_store_that_is_too_small_leaves_everything_in_memory():
         home.reload(OFF, small)
         home.wait_log("are kept in memory only")
         wait_until(lambda: failures(home))
+        home.keeper("new", 5, expect=0x97)
         publish(home, "x", "later")
         switch_on(home, small)
         wait_until(lambda: not failures(home))

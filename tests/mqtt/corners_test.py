@@ -124,6 +124,29 @@ def case_a_stream_does_not_answer_on_a_response_topic():
         equal(hub.stored("LOG"), 4)
 
 
+def case_spaces_at_the_ends_of_properties_arrive():
+    with Home() as home, home.program() as program:
+        program.subscribe("a")
+        program.flush()
+        live, asleep, sender = home.device(version=5), home.keeper("asleep", 5), home.device(version=5)
+        for device in (live, asleep):
+            device.subscribe("a", qos=1)
+        asleep.goodbye()
+        sent = [sorted([(CONTENT_TYPE, value), (RESPONSE_TOPIC, value or b"r"), (USER, (value.decode(), value.decode()))])
+                for value in (b"text/plain; ", b" ", b"", b" a/b%20")]
+        for properties in sent:
+            sender.publish("a", "x", qos=1, retain=True, properties=properties)
+        equal([sorted(message.properties) for message in live.take(len(sent))], sent)
+        check(b"\r\nContent-Type: text/plain;\r\n" in program.next().headers)
+        home.restart()
+        equal([sorted(message.properties) for message in home.keeper("asleep", 5).take(len(sent))], sent)
+        late = home.device(version=5)
+        late.subscribe("a")
+        equal(sorted(late.next().properties), sent[-1])
+        home.device(version=5, will=Message("a", b"gone"), will_properties=sent[0]).vanish()
+        equal(sorted(late.next().properties), sent[0])
+
+
 def case_control_characters_of_a_publisher_are_refused():
     with Home() as home:
         for odd in ("a\r", "\x01", "\x7f", "\x85", "\ufdd0", "\uffff", "\U0001fffe"):

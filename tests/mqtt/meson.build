@@ -16,6 +16,10 @@ if get_option('mqtt').allowed()
   endforeach
   test('mqtt, acknowledgements that cover a stream', python, args: [files('stream_ack_test.py'), pipit], env: python_env,
     suite: ['mqtt', 'threads'], protocol: 'tap', timeout: 200)
+  foreach name, what : {'account_limits': 'accounts with JetStream limits', 'ended_members': 'members whose sessions end'}
+    test('mqtt, ' + what, python, args: [files(name + '_test.py'), pipit], env: python_env, suite: ['mqtt', 'threads'],
+      protocol: 'tap', timeout: 200)
+  endforeach
   test('mqtt, paho step by step', python, args: [files('paho_test.py'), pipit, 'stepwise'], env: python_env,
     suite: 'interop', protocol: 'tap', timeout: 200)
   test('mqtt, sessions of a nats-server, by paho', python, args: [files('paho_test.py'), pipit, 'inherited'], env: python_env,

@@ -1,5 +1,5 @@
 #!/usr/bin/env python3
-"""With the stream metadata `pipit.mqtt_ack`, a device's PUBACK or PUBCOMP means that the stream has its message.
+"""A device's PUBACK or PUBCOMP means that the stream of its topic has the message, unless `pipit.mqtt_ack` is "false".
 
     stream_ack_test.py PIPIT [CASE]
 """
@@ -22,8 +22,8 @@ THREADS = "reactors: 3\n"
 CANNOT_BE_REFUSED = ((4, 1), (4, 2), (5, 2))  # version and QoS
 
 
-def settings(key: str = "true", **more: Any) -> dict[str, Any]:
-    return {"name": "T", "subjects": ["t.>"], "discard": "new", "metadata": {"pipit.mqtt_ack": key}, **more}
+def settings(key: str = "", **more: Any) -> dict[str, Any]:
+    return {"name": "T", "subjects": ["t.>"], "discard": "new", "metadata": {"pipit.mqtt_ack": key} if key else {}, **more}
 
 
 def stored(home: Home, stream: str = "T") -> list[bytes]:
@@ -107,11 +107,45 @@ def case_reconnects_do_not_multiply_a_waiting_message() -> None:
         equal(stored(home), [b"1", b"2"])
 
 
-def case_a_sealed_stream_confirms_nothing_until_it_is_deleted() -> None:
+def case_a_sealed_stream_or_a_full_subject_blocks_nothing() -> None:
+    for change, reason in (({"sealed": True}, UNSPECIFIED),
+                           ({"max_msgs_per_subject": 1, "discard_new_per_subject": True}, QUOTA_EXCEEDED)):
+        with Home(top=THREADS) as home:
+            home.api("STREAM.CREATE.T", settings())
+            home.device().publish("t/a", "1", qos=1)
+            home.api("STREAM.UPDATE.T", settings(**change))
+            equal(home.device(version=5).publish("t/a", "2", qos=1), reason)
+            for version, qos in CANNOT_BE_REFUSED:
+                sensor = home.keeper(f"sensor{version}{qos}", version)
+                equal([sensor.publish(topic, "2", qos=qos) for topic in ("t/a", "other")], [0, 0])
+            home.wait_log("Health: .*were acknowledged, but cannot be stored")
+            equal(stored(home), [b"1"])
+
+
+def case_a_stream_with_no_ack_holds_back_nobody() -> None:
+    with Home() as home:
+        home.api("STREAM.CREATE.T", settings(max_msgs=1, no_ack=True))
+        equal([home.device(version=5).publish("t/a", each, qos=1) for each in "12"], [0, 0])
+
+
+def case_the_id_of_a_message_with_qos_2_does_not_count_against_max_msg_size() -> None:
+    limit = len(b"NATS/1.0\r\nNmqtt-Pub: 2\r\n\r\n21.5")
+    with Home() as home, home.program() as program:
+        home.api("STREAM.CREATE.T", settings("true", max_msg_size=limit))
+        home.api("STREAM.CREATE.M", {"name": "M", "mirror": {"name": "T"}, "max_msg_size": limit})
+        sensor = home.keeper("sensor")
+        for reading in ("21.55", "21.5"):
+            sensor.publish("t/a", reading, qos=2)
+        equal(stored(home), [b"21.5"])
+        await_stream(program, "M", messages=1)
+        long_id = b"NATS/1.0\r\nNats-Msg-Id: $MQTT.q2-" + b"1" * 100 + b"\r\n\r\n"
+        check(b"10054" in program.request("t.a", b"", headers=long_id).data)
+
+
+def case_a_full_stream_confirms_nothing_until_it_is_deleted() -> None:
     with Home(top=THREADS) as home:
-        home.api("STREAM.CREATE.T", settings())
-        home.api("STREAM.UPDATE.T", settings(sealed=True))
-        equal(home.device(version=5).publish("t/a", "1", qos=1), UNSPECIFIED)
+        home.api("STREAM.CREATE.T", settings(max_msgs=1))
+        home.device().publish("t/a", "1", qos=1)
         sensor = home.device()
         begin_publish(sensor, b"2", 1)
         equal(sensor.subscribe("commands"), [0])
@@ -155,7 +189,7 @@ def case_changing_the_key_under_load_loses_and_repeats_nothing() -> None:
     with Home(top=THREADS) as home, home.program() as program, ThreadPoolExecutor() as pool:
         home.api("STREAM.CREATE.T", settings())
         sensors, sent = [home.device() for _ in range(3)], 0
-        changes = pool.submit(lambda: [home.api("STREAM.UPDATE.T", settings(key)) for key in ["false", "true"] * 15])
+        changes = pool.submit(lambda: [home.api("STREAM.UPDATE.T", settings(key)) for key in ["false", "true", "false", ""] * 8])
         while not changes.done():
             for sensor in sensors * 10:
                 sensor.publish(f"t/{sent}", "x", qos=1, wait=False)
@@ -218,7 +252,7 @@ def case_a_hub_sources_the_readings_of_two_edges() -> None:
             check("$MQTT.stream" not in str(hub.json("/leafz?subs=1")))
 
 
-def case_the_key_holds_as_soon_as_a_reload_has_added_the_account() -> None:
+def case_the_stream_is_covered_as_soon_as_a_reload_has_added_the_account() -> None:
     account = "B { jetstream: on, users: [ { user: b, password: b } ] }"
     login = {"user": "b", "pass": "b"}
     with Home(top=THREADS + f"accounts {{ A {{ jetstream: on, users: [ {{ user: a, password: a }} ] }}\n{account} }}") as home:
@@ -245,7 +279,7 @@ def case_the_key_holds_as_soon_as_a_reload_has_added_the_account() -> None:
 def case_invalid_settings_are_refused() -> None:
     with Home() as home, home.program() as program:
         for action in ("CREATE", "UPDATE"):
-            for config, why in ((settings(no_ack=True), "no_ack"), (settings("yes"), '"true" nor "false"')):
+            for config, why in ((settings("true", no_ack=True), "no_ack"), (settings("yes"), '"true" nor "false"')):
                 check(why in ask_api(program, f"STREAM.{action}.T", config)["error"]["description"])
             api(program, "STREAM.CREATE.T", settings())
 

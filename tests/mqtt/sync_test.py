@@ -90,11 +90,10 @@ def case_a_stream_with_mqtt_ack_costs_no_additional_fsync():
         check(0 < syncs["true"] <= syncs["false"], qos, syncs)
 
 
-def case_a_kill_before_pubcomp_leaves_one_copy_in_a_stream_with_mqtt_ack():
+def case_a_kill_before_pubcomp_leaves_one_copy_in_a_stream():
     with Gated() as home:
         # The short window shows that the start finds the copy, however late the device returns.
-        home.api("STREAM.CREATE.X", {"name": "X", "subjects": ["x"], "duplicate_window": 100_000_000,
-                                     "metadata": {"pipit.mqtt_ack": "true"}})
+        home.api("STREAM.CREATE.X", {"name": "X", "subjects": ["x"], "duplicate_window": 100_000_000})
         hub = home.keeper("hub")
         hub.send(publish(0x34, "x"))
         hub.expect(PUBREC)
@@ -297,10 +296,10 @@ def case_the_disk_fails_after_the_first_client():
     check_a_failing_disk_confirms_nothing(SlowDisk.set_failing, has_streams=True)
 
 
-def case_a_limit_that_a_failing_disk_hid_from_the_first_client_moves_sessions_to_memory():
-    account = "accounts { A { jetstream { max_streams: 2 }, users: [ { user: a, password: a } ] } }"
-    with Gated(f"{STORE}\nno_auth_user: a\n{account}") as home:
-        home.ready().disk.set_failing(True)
+def case_a_conflict_that_a_failing_disk_hid_from_the_first_client_moves_sessions_to_memory():
+    with Gated() as home:
+        home.api("STREAM.CREATE.OTHER", {"name": "OTHER", "subjects": ["$MQTT.qos2.in.>"]})
+        home.disk.set_failing(True)
         hub = home.device(version=5)
         check(hub.publish("state", "on", qos=1, retain=True) >= 0x80)
         home.disk.set_failing(False)

@@ -15,8 +15,7 @@ JsApiClient& Device::api() const { return mqtt_account_->api(endpoint_.reactor()
 
 // A long queue of large messages must not make a slow consumer of the client. Under `memory_limit`, all clients may come
 // back at once, each to a long queue.
-size_t Device::bytes_ahead() const {
-  Reactor& reactor = endpoint_.reactor();
+size_t bytes_ahead_on(Reactor& reactor) {
   const Broker& broker = reactor.broker();
   const auto clients = static_cast<uint64_t>(
       std::max<int64_t>(broker.connections.load(std::memory_order_relaxed), 1));

@@ -28,6 +28,9 @@ class SendWindow;
 struct Publication;
 struct Sending;
 
+// See Device::bytes_ahead().
+size_t bytes_ahead_on(Reactor& reactor);
+
 class Device {
  public:
   using Reason = proto::mqtt::Reason;
@@ -41,7 +44,7 @@ class Device {
   MqttAccount& mqtt_account() const { return *mqtt_account_; }
   JsApiClient& api() const;
   // The limit for the bytes of queued messages that wait for the socket, and for the copies of unacknowledged messages.
-  size_t bytes_ahead() const;
+  size_t bytes_ahead() const { return bytes_ahead_on(endpoint_.reactor()); }
   // See MqttOptions::copy_per_subscription_id.
   bool gets_copy_per_id() const;
 

@@ -31,7 +31,7 @@ constexpr std::string_view kPub = kMqttQosHeader, kContentType = "Content-Type",
                            kRetain = "Nmqtt-Retain", kMissed = "Nmqtt-Missed",
                            kResponse = "Nmqtt-Response", kOwnPrefix = "Nmqtt-",
                            kKeptPrefix = "Nmqtt-Kept-", kSender = "Nmqtt-From",
-                           kGroup = "Nmqtt-Group";
+                           kGroup = "Nmqtt-Group", kExactType = "Nmqtt-Type";
 // As headers, these would let a device make the server publish to any subject, including system
 // subjects.
 constexpr std::string_view kTracePrefix = "Nats-Trace-";
@@ -52,10 +52,15 @@ void rename_lines(std::string& headers, std::string_view from, std::string_view 
   headers.replace(0, copied, renamed);
 }
 
+// What a reader gets of a header's value.
+std::string_view read_back(std::string_view value) {
+  while (!value.empty() && (value.front() == ' ' || value.front() == '\t')) value.remove_prefix(1);
+  while (!value.empty() && (value.back() == ' ' || value.back() == '\t')) value.remove_suffix(1);
+  return value;
+}
+
 bool is_plain_value(std::string_view value) {
-  return proto::is_header_value(value) &&
-         (value.empty() || (value.front() != ' ' && value.front() != '\t' && value.back() != ' ' &&
-                            value.back() != '\t'));
+  return proto::is_header_value(value) && read_back(value).size() == value.size();
 }
 
 void append_percent(std::string& out, std::string_view text) {
@@ -132,11 +137,11 @@ void append_line(std::string_view line, int64_t now_ms, PublishProperties& out) 
   const size_t colon = line.find(':');
   if (colon == line.npos) return;
   const std::string_view name = line.substr(0, colon);
-  std::string_view value = line.substr(colon + 1);
-  while (!value.empty() && (value.front() == ' ' || value.front() == '\t')) value.remove_prefix(1);
-  while (!value.empty() && (value.back() == ' ' || value.back() == '\t')) value.remove_suffix(1);
+  const std::string_view value = read_back(line.substr(colon + 1));
   if (name == kContentType) {
     out.text(Property::content_type, value);
+  } else if (name == kExactType) {
+    out.text(Property::content_type, proto::percent_decoded(value));
   } else if (name == kCorrelation) {
     if (const auto data = proto::base64_decode(value))
       out.binary(Property::correlation_data, *data);
@@ -168,8 +173,15 @@ int64_t unix_time_ms() { return net::Loop::unix_ns() / 1'000'000; }
 std::string headers_of(uint8_t qos, const proto::mqtt::Properties& properties, int64_t now_ms) {
   std::string block(plain_headers(qos));
   if (properties.seen == 0) return block;
-  if (properties.has(Property::content_type) && is_plain_value(properties.content_type))
-    proto::append_header(block, kContentType, properties.content_type);
+  if (properties.has(Property::content_type)) {
+    const std::string_view type = properties.content_type;
+    if (!is_plain_value(type)) {
+      std::string exact;
+      append_percent(exact, type);
+      proto::append_header(block, kExactType, exact);
+    }
+    if (proto::is_header_value(type)) proto::append_header(block, kContentType, read_back(type));
+  }
   if (properties.has(Property::correlation_data)) {
     const std::string_view data = properties.correlation_data;
     proto::append_header(block, kCorrelation, proto::base64_encode(data));
@@ -264,6 +276,11 @@ std::optional<int64_t> missed_at(std::string_view headers) {
   const auto value = is_plain(headers) ? std::nullopt : proto::header_value(headers, kMissed);
   if (!value) return {};
   return *value == "1" ? 0 : number_in(*value);
+}
+
+void remove_queue_marks(std::string& headers) {
+  for (const std::string_view name : {kSender, kGroup, kMissed})
+    proto::remove_header(headers, name);
 }
 
 uint64_t content_key(std::string_view subject, std::string_view payload) {

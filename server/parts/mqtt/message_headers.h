@@ -3,6 +3,7 @@
 //   Nmqtt-Pub: 1              the QoS of the publisher, on every message of an MQTT client
 //   Nmqtt-Retain: 1           it was published with RETAIN
 //   Content-Type: text/json   the content type
+//   Nmqtt-Type: a/b%20        precedes that line with %XX, if the content type has spaces at an end, which a header loses
 //   Nmqtt-Correlation: aGk=   correlation data, as base64
 //   Nmqtt-Expires: 17000.250  when the message expires, Unix time in seconds, with three decimals or none
 //   Nmqtt-Text: 1             the payload is UTF-8
@@ -60,6 +61,8 @@ std::string_view sender_in(std::string_view headers);
 // `stored_ns` is 0 for a copy made at publish time; missed_at() then returns 0, too.
 void mark_missed(std::string& headers, int64_t stored_ns, uint8_t qos);
 std::optional<int64_t> missed_at(std::string_view headers);
+// Removes the sender, the group and the mark of mark_missed(), which apply to one queue.
+void remove_queue_marks(std::string& headers);
 // A hash that is equal for a message and its stored copy.
 uint64_t content_key(std::string_view subject, std::string_view payload);
 

@@ -9,6 +9,7 @@
 #include "server/broker/broker.h"
 #include "server/broker/reactor.h"
 #include "server/ingress/slow_devices.h"
+#include "server/parts/mqtt/orphaned_shares.h"
 #include "server/parts/mqtt/service.h"
 
 namespace pipit::mqtt {
@@ -312,7 +313,11 @@ void MqttConnection::reject(CloseReason reason, std::string_view error) {
 void MqttConnection::before_close() {
   reactor_.timers().cancel(*this);
   (void)stop_awaiting_connect();
-  if (queue_ == nullptr) window_.drop_messages();
+  if (queue_ == nullptr) {
+    if (search_ != nullptr)
+      for (DueMessage& due : std::exchange(search_->held, {})) window_.keep(std::move(due));
+    pass_on_window(*this, reason_ == CloseReason::server_shutdown);
+  }
   // A will cannot be published inside a delivery.
   sends_will_ = reactor_.delivery().busy();
   if (sends_will_)
@@ -376,6 +381,7 @@ bool MqttConnection::resize_window() {
   const MqttOptions& options = reactor_.settings().options.mqtt;
   const uint32_t of_qos2 =
       options.max_qos2_pending != 0 ? options.max_qos2_pending : MqttOptions().max_qos2_pending;
+  window_.set_max_copied_bytes(to_size(reactor_.settings().options.max_pending));
   return window_.resize(options.max_ack_pending, version_ == Version::v5 ? UINT32_MAX : of_qos2);
 }
 

@@ -15,6 +15,7 @@
 #include "server/parts/mqtt/across_links.h"
 #include "server/parts/mqtt/message_headers.h"
 #include "server/parts/mqtt/mqtt_connection.h"
+#include "server/parts/mqtt/orphaned_shares.h"
 #include "server/parts/mqtt/service.h"
 
 namespace pipit::mqtt {
@@ -85,6 +86,7 @@ Delivered MqttConnection::deliver(const router::SubRef& ref, const proto::Messag
   std::vector<uint32_t> ids;
   if (!filters_.may_overlap() || granted.shared) {
     if (count(granted)) sending.subscription_ids = {&granted.id, 1};
+    if (granted.shared && sending.qos > 0) sending.group = sub->group();
   } else {
     if (!filters_.note_message(message, slab)) return Delivered::yes;
     reactor_.mark_dirty(*this);
@@ -165,6 +167,8 @@ void MqttConnection::transmit(const Sending& sending) {
   }
   uint16_t packet_id = sending.packet_id;
   if (sending.copy_of_seq != 0 && packet_id == 0) queue_->note_copy_sent(sending.copy_of_seq);
+  if (sending.stream_seq != 0)
+    queue_->session().sent_seq = std::max(queue_->session().sent_seq, sending.stream_seq);
   if (sending.qos > 0 && packet_id == 0)
     packet_id = window_.next_packet_id(sending.stream_seq, releases());
   if (!write_publish(sending, packet_id) || sending.qos == 0) {
@@ -172,7 +176,10 @@ void MqttConnection::transmit(const Sending& sending) {
     return;
   }
   window_.add({sending.stream_seq, packet_id, sending.qos});
-  if (version_ != Version::v5 && window_.copied_bytes() < bytes_ahead()) window_.keep_copy(sending);
+  const bool may_pass_on = queue_ == nullptr && sending.qos == 1 && !sending.group.empty();
+  if (may_pass_on || (version_ != Version::v5 && window_.copied_bytes() < bytes_ahead()))
+    window_.keep_copy(sending);
+  if (may_pass_on && closing_) pass_on_window(*this);  // the write has failed
   if (queue_ != nullptr && sending.stream_seq == 0)
     queue_->session().make_unfinished().due.push_back(copy_to_repeat(sending, packet_id));
 }

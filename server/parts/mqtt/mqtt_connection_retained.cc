@@ -13,6 +13,7 @@
 #include "server/broker/reactor.h"
 #include "server/parts/mqtt/message_headers.h"
 #include "server/parts/mqtt/mqtt_connection.h"
+#include "server/parts/mqtt/orphaned_shares.h"
 #include "server/parts/mqtt/retained/retained_search.h"
 #include "server/parts/mqtt/service.h"
 
@@ -161,12 +162,16 @@ void MqttConnection::release_live() {
   search.holds_live = false;
   search.bytes = 0;
   search.held_subjects.clear();
-  for (const DueMessage& due : std::exchange(search.held, {})) {
+  for (DueMessage& due : std::exchange(search.held, {})) {
     Sending sending = sending_of(due);
     sending.is_fresh = true;
     send_retained_before(sending.message);
-    if (!closing_) send_or_wait(sending);
+    if (!closing_)
+      send_or_wait(sending);
+    else if (due.group != nullptr)
+      window_.keep(std::move(due));
   }
+  if (closing_ && queue_ == nullptr) pass_on_window(*this);
 }
 
 }  // namespace pipit::mqtt

@@ -61,14 +61,8 @@ void PendingWrites::store(const Publication& routed, std::vector<Share>&& shares
   }
   // Only MQTT 5 can report a failure in PUBACK, so retry for older clients.
   publish->insists = publish->is_resent = packet_id != 0 && device_.version() != Version::v5;
-  if (!routed.acking_stream.empty()) {
-    publish->on_stream_retry = device_.while_open([this] { retries_stream_ = true; });
-    // The client resends on each new connection, so the retries of closed ones would pile up and store duplicates.
-    publish->gives_up = [&write = *publish, home = &device_.endpoint().reactor(),
-                         self = device_.endpoint().origin()] {
-      return write.lacks_only_acked_copy() && home->find(self) == nullptr;
-    };
-  }
+  publish->connection = device_.endpoint().origin();
+  publish->retries_stream = &retries_stream_;
   publish->done = device_.while_open(
       [this, packet_id, units = count_unstored(routed.message),
        received_ns = device_.endpoint().reactor().now_ns()](const Result<void>& result) {

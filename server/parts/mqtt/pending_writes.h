@@ -31,7 +31,7 @@ struct Publication {
   bool is_refused = false;
   bool is_retained = false;  // the message has changed a retained value
   std::string mapped = {};   // its subject, if a mapping has changed it and it may be stored
-  // The stream with `pipit.mqtt_ack` that routing has skipped, and that is owed a copy; empty: none.
+  // The stream that routing has skipped, and that is owed a copy; empty: none.
   std::string acking_stream = {};
 
   std::string_view subject() const { return mapped.empty() ? message.subject : mapped; }

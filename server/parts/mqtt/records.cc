@@ -40,22 +40,26 @@ const LeafOutbox* outbox_of(const JsApiClient& api, std::string_view subject) {
 }
 
 // The headers of the copy for an outbox or a user's stream. The id prevents a second copy of a message with QoS 2.
-std::string headers_for_stream(const JsApiClient& api, const StoredPublish& publish) {
-  std::string headers(publish.held.message.headers());
+// The result may refer to `made`.
+std::string_view headers_for_stream(const JsApiClient& api, const StoredPublish& publish,
+                                    std::string& made) {
+  const std::string_view headers = publish.held.message.headers();
   const uint64_t seq = publish.received_seq;
   if (seq == 0 || proto::header_value(headers, "Nats-Msg-Id")) return headers;
-  proto::append_header(headers, "Nats-Msg-Id",
+  made = headers;
+  proto::append_header(made, "Nats-Msg-Id",
                        publish.acking_stream.empty()
                            ? Records::id_of_outbox_copy(seq)
                            : Records::id_of_acked_copy(
                                  seq, scope_of_received(api.reactor().broker(), api.account())));
-  return headers;
+  return made;
 }
 
 // The end of a copy's reply subject: see kIgnoredBytesMark.
 std::string reply_suffix_of(const JsApiClient& api, const StoredPublish& publish) {
-  if (publish.received_seq == 0) return {};
-  return kIgnoredBytesMark + std::to_string(usage_of_received(api).bytes);
+  const uint64_t bytes =
+      publish.received_seq == 0 ? publish.replaced_bytes : usage_of_received(api).bytes;
+  return bytes == 0 ? std::string() : kIgnoredBytesMark + std::to_string(bytes);
 }
 
 Result<void> result_of_acked_copy(const JsApiClient& api, const StoredPublish& publish,
@@ -66,11 +70,24 @@ Result<void> result_of_acked_copy(const JsApiClient& api, const StoredPublish& p
   if (result.error().api_error == 0 && !api.closing() &&
       !is_acking_stream(api, publish.acking_stream))
     return {};
+  std::string made;
   if (cause_of(result) == js::Cause::stream_limit &&
       exceeds_max_bytes(api, publish.acking_stream, publish.subject,
-                        headers_for_stream(api, publish), publish.held.message.body()))
+                        headers_for_stream(api, publish, made), publish.held.message.body()))
     return to_error(js::api_error(js::JsErr::message_too_large), "mqtt");
   return result;
+}
+
+// Waiting would block the device on all topics for good: a stream is never unsealed, and only its owner frees a full subject.
+bool is_closed_to_subject(const Result<void>& result) {
+  return js::JsErr{result.error().api_error} == js::JsErr::sealed ||
+         cause_of(result) == js::Cause::subject_limit;
+}
+
+bool is_abandoned(const JsApiClient& api, const StoredPublish& publish) {
+  if (publish.gives_up) return publish.gives_up();
+  return publish.retries_stream != nullptr && publish.lacks_only_acked_copy() &&
+         api.reactor().find(publish.connection) == nullptr;
 }
 
 // Calls `done` of this message, and of the finished messages that waited for it.
@@ -355,8 +372,9 @@ std::string Records::retained_headers(std::string_view subject, const proto::Mes
 
 void Records::write_to_outbox(JsApiClient& api, const std::shared_ptr<StoredPublish>& publish,
                               std::string_view stream) {
+  std::string made;
   api.ask(
-      js::outbox_copy_subject(stream, publish->subject), headers_for_stream(api, *publish),
+      js::outbox_copy_subject(stream, publish->subject), headers_for_stream(api, *publish, made),
       publish->held.message.body(), api.patience_ns(),
       [this, &api, publish](const JsApiClient::Answer* answer) {
         part_done(api, publish, publish->to_stream, result_of(answer));
@@ -365,9 +383,10 @@ void Records::write_to_outbox(JsApiClient& api, const std::shared_ptr<StoredPubl
 }
 
 void Records::write_to_stream(JsApiClient& api, const std::shared_ptr<StoredPublish>& publish) {
+  std::string made;
   api.ask(
       js::acked_copy_subject(publish->acking_stream, publish->subject),
-      headers_for_stream(api, *publish), publish->held.message.body(), api.patience_ns(),
+      headers_for_stream(api, *publish, made), publish->held.message.body(), api.patience_ns(),
       [this, &api, publish](const JsApiClient::Answer* answer) {
         part_done(api, publish, publish->to_stream, result_of_acked_copy(api, *publish, answer));
       },
@@ -401,7 +420,7 @@ void Records::remove_retained(JsApiClient& api, const std::shared_ptr<StoredPubl
               if (!is_lack_of_room(result)) return retained_done(api, publish, result);
               // A full store rejects the marker, so purge instead. A value set during the purge is
               // written again afterwards.
-              api.call(js::api::purge_stream("$MQTT_rmsgs", subject),
+              api.call(js::api::purge_stream(kRetainedStream, subject),
                        [this, &api, publish](const Result<void>& purged) {
                          if (!retained_.find(publish->subject).empty())
                            return write_retained(api, publish);
@@ -420,7 +439,7 @@ void Records::rewrite_retained(JsApiClient& api, std::string subject) {
 void Records::drop_marker(JsApiClient& api, uint64_t seq) {
   constexpr size_t kMostCalls = 10'000;
   if (api.calls() >= kMostCalls) return;  // the next startup deletes the marker
-  api.call(js::api::delete_message("$MQTT_rmsgs", seq), nullptr);
+  api.call(js::api::delete_message(kRetainedStream, seq), nullptr);
 }
 
 // May be called inside a delivery.
@@ -435,14 +454,16 @@ void Records::retained_done(JsApiClient& api, const std::shared_ptr<StoredPublis
 void Records::part_done(JsApiClient& api, const std::shared_ptr<StoredPublish>& publish, bool& part,
                         const Result<void>& result) {
   part = !result.ok();
-  if (part && publish->is_resent && is_unacceptable(result, publish->held.message)) {
+  const bool is_acked_copy = &part == &publish->to_stream && !publish->acking_stream.empty();
+  if (part && publish->is_resent &&
+      (is_unacceptable(result, publish->held.message) ||
+       (is_acked_copy && is_closed_to_subject(result)))) {
     dropped_.add(publish->subject, result.error());
     part = false;
   }
   if (part) publish->result = result;
   // Retained messages are refused before the store is full, and a user's stream has its own limits. So no queue is shortened
   // for them.
-  const bool is_acked_copy = &part == &publish->to_stream && !publish->acking_stream.empty();
   if (part && &part != &publish->to_retained && !is_acked_copy) note(result);
   if (--publish->left == 0) parts_done(api, publish);
 }
@@ -472,7 +493,7 @@ void Records::mark_published(JsApiClient& api, const std::shared_ptr<StoredPubli
 }
 
 bool Records::wants_retry(const JsApiClient& api, const StoredPublish& publish) const {
-  if (publish.gives_up && publish.gives_up()) return false;
+  if (is_abandoned(api, publish)) return false;
   if (publish.is_resent) return true;
   if (!publish.acking_stream.empty() &&
       js::JsErr{publish.result.error().api_error} == js::JsErr::too_many_requests)
@@ -513,11 +534,11 @@ void Records::end_attempt(JsApiClient& api, const std::shared_ptr<StoredPublish>
   const bool affects_others = !publish->lacks_only_acked_copy();
   if (affects_others)
     ++retrying_;
-  else if (publish->on_stream_retry)
-    publish->on_stream_retry();
+  else if (publish->retries_stream != nullptr)
+    *publish->retries_stream = true;  // wants_retry() has found the connection open
   api.in_a_second([this, &api, publish, affects_others] {
     if (affects_others) --retrying_;
-    if (!publish->gives_up || !publish->gives_up()) return store(api, publish);
+    if (!is_abandoned(api, *publish)) return store(api, publish);
     answer_in_turn(publish);
   });
 }

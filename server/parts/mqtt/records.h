@@ -52,6 +52,8 @@ struct StoredPublish {
   uint64_t received_seq = 0;
   // Not empty: PUBREL has not come yet. The record under this subject is replaced instead of deleted, and `received_seq` changes.
   std::string received_subject;
+  // The size of stored messages that are deleted once this one is written. The storage limits ignore them.
+  uint64_t replaced_bytes = 0;
   // Retry while the store is full, because the publisher cannot receive an error.
   bool insists = false;
   // The publisher resends until it is acknowledged. So a copy that can never be stored counts as written, and every other
@@ -59,8 +61,10 @@ struct StoredPublish {
   bool is_resent = false;
   // Returns true to cancel a retry. It may be null, and may be called inside a delivery.
   std::function<bool()> gives_up;
-  // Called before each retry that only `acking_stream` needs, possibly inside a delivery. May be null.
-  std::function<void()> on_stream_retry;
+  // For QoS 1: a flag of the publisher's connection, which is set before each retry that only `acking_stream` needs. Such
+  // retries end with the connection, because the client resends on each new one. Null: they continue.
+  bool* retries_stream = nullptr;
+  Origin connection;
   // Null: nobody waits. It may be called inside a delivery, or before store() returns.
   std::function<void(const Result<void>& result)> done;
   bool is_denied = false;  // nothing is written, and `done` gets Errc::denied

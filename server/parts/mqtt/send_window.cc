@@ -1,6 +1,7 @@
 #include "server/parts/mqtt/send_window.h"
 
 #include <algorithm>
+#include <string>
 #include <utility>
 
 #include "pipit/result.h"
@@ -22,7 +23,8 @@ DueMessage due_of(const Sending& sending, bool copies) {
           sending.sender,
           false,
           sending.copy_of_seq,
-          sending.subscribed_ns};
+          sending.subscribed_ns,
+          sending.group.empty() ? nullptr : std::make_unique<std::string>(sending.group)};
 }
 
 }  // namespace
@@ -47,6 +49,7 @@ Sending sending_of(const DueMessage& due) {
                   due.is_state,         false,          due.sender};
   sending.copy_of_seq = due.copy_of_seq;
   sending.subscribed_ns = due.subscribed_ns;
+  if (due.group != nullptr) sending.group = *due.group;
   return sending;
 }
 
@@ -73,7 +76,8 @@ bool SendWindow::may_overtake(const Sending& sending) const {
 }
 
 bool SendWindow::has_room(uint8_t qos, uint16_t queued_id, Releases releases) const {
-  return flights_.size() < size_ && (qos != 2 || qos2_flights_ < qos2_size_) &&
+  return flights_.size() < size_ && copied_bytes_ < max_copied_bytes_ &&
+         (qos != 2 || qos2_flights_ < qos2_size_) &&
          (queued_id == 0 || !is_in_use(queued_id, releases));
 }
 
@@ -159,6 +163,17 @@ void SendWindow::drop_messages() {
   copies_.clear();
   copied_bytes_ = 0;
   for (InflightMessage& flight : flights_) flight.has_copy = false;
+}
+
+std::vector<DueMessage> SendWindow::take_shares() {
+  std::vector<DueMessage> shares;
+  for (DueMessage& copy : copies_)
+    if (copy.group != nullptr && copy.qos == 1) shares.push_back(std::move(copy));
+  if (waiting_ != nullptr)
+    for (DueMessage& due : waiting_->messages)
+      if (due.group != nullptr) shares.push_back(std::move(due));
+  drop_messages();
+  return shares;
 }
 
 // The first tick may come right after a message was sent, so one more than kTicksPerAckWait has to pass.

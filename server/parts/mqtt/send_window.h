@@ -7,7 +7,7 @@
 // An MQTT 3 client receives a message again if it has not acknowledged it within ack_wait, and has
 // meanwhile acknowledged either a later message or none. A client on a slow link acknowledges in
 // order, so resending would only slow it down. The window keeps copies for resending, and measures
-// time in ticks.
+// time in ticks. It also keeps copies of the messages that another member of a group gets if the client never acknowledges them.
 //
 // `releases` is always Session::releases(), whose packet ids are in use, too. No input or output; one thread.
 #pragma once
@@ -19,6 +19,7 @@
 #include <memory>
 #include <optional>
 #include <span>
+#include <string_view>
 #include <unordered_map>
 #include <vector>
 
@@ -44,6 +45,7 @@ struct Sending {
   bool is_share = false;  // the queue had it for a shared subscription
   uint64_t copy_of_seq = 0;
   int64_t subscribed_ns = 0;
+  std::string_view group = {};
 
   // True if the message, or the one of which it is a further copy, has the headers of a queue.
   bool is_from_queue() const { return stream_seq != 0 || copy_of_seq != 0; }
@@ -69,6 +71,8 @@ class SendWindow {
   void set_receive_maximum(uint16_t messages) { receive_maximum_ = messages; }
   // Applies the server's limits: for all messages, and for those with QoS 2. True if the window has grown.
   bool resize(uint32_t max_ack_pending, uint32_t max_qos2_pending = UINT32_MAX);
+  // While the copies have this size, further messages wait.
+  void set_max_copied_bytes(size_t bytes) { max_copied_bytes_ = bytes; }
   // How many messages may be unacknowledged.
   uint16_t size() const { return size_; }
   // The number of additional messages that fit, after the waiting ones.
@@ -94,6 +98,8 @@ class SendWindow {
   DueMessage pop();
   // Frees all messages: those that wait, and the copies.
   void drop_messages();
+  // The same, but returns those of shared subscriptions, except the ones that were sent with QoS 2.
+  std::vector<DueMessage> take_shares();
 
   // ---- Messages in flight.
   // Allocates the packet id for the first transmission of a QoS 1 or 2 message.
@@ -150,7 +156,7 @@ class SendWindow {
   std::vector<InflightMessage> flights_;  // the oldest first
   std::unique_ptr<Waiting> waiting_;      // null: nothing waits
   std::list<DueMessage> copies_;          // copies for resending, in the order of `flights_`
-  size_t copied_bytes_ = 0;
+  size_t copied_bytes_ = 0, max_copied_bytes_ = SIZE_MAX;
   uint32_t qos2_flights_ = 0;
   uint16_t qos2_size_ = UINT16_MAX;
   uint8_t silent_ticks_ = 0;  // since the client's last answer

@@ -97,6 +97,7 @@ void MqttAccount::after_queuing(MemoryQueues::Overflowing overflowing) {
 // queues enforce their own limit.
 std::string MqttAccount::refusal_of_session(const MemoryOwner& owner) {
   constexpr uint64_t kBytesOfSession = uint64_t{16} << 10;  // including its first filters
+  if (std::string why = storage_.refusal_of_session(); !why.empty()) return why;
   if (!owner.may_start(kBytesOfSession)) return owner.refuse(kBytesOfSession);
   if (absent_owner_->may_grow(kBytesOfSession) ||
       queues_.memory().bytes_of_absent() > absent_owner_->bytes() / 2)

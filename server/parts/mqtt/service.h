@@ -60,7 +60,7 @@ class MqttAccount : public std::enable_shared_from_this<MqttAccount> {
   // The memory owner of the queues of connected sessions. Without a limit, these sessions have no
   // individual owners.
   const std::shared_ptr<MemoryOwner>& connected_owner() const { return connected_owner_; }
-  // Returns the reason why `memory_limit` rejects a new session of this owner, or an empty string.
+  // Returns the reason why JetStream's limits or `memory_limit` reject a new session of this owner, or an empty string.
   std::string refusal_of_session(const MemoryOwner& owner);
   Sessions& sessions() { return sessions_; }
   Retained& retained() { return retained_; }

@@ -251,6 +251,7 @@ void SessionCopier::store(PendingCopies::Copy& ready) {
     copying_bytes_.remove(bytes);
     return copies_.end(ready.write);
   }
+  if (!ready.share.hash.empty()) seats_.replace_ended(ready.share, message.subject);
   std::shared_ptr<StoredPublish> copy;
   if (ready.is_in_stream) {
     if (original.seq == 0 && is_republished(message))

@@ -142,6 +142,24 @@ Share SharedSubscriptions::taker(const router::QueueGroup& group, std::string_vi
   return {};
 }
 
+void SharedSubscriptions::replace_ended(Share& share, std::string_view subject) {
+  const std::lock_guard lock(mutex_);
+  for (auto at = members_.lower_bound({share.group, {}, {}});
+       at != members_.end() && std::get<0>(at->first) == share.group; ++at) {
+    const std::string& pattern = std::get<1>(at->first);
+    if (members_.contains({share.group, pattern, share.hash})) return;
+    if (!proto::matches(pattern, subject)) continue;
+    if (std::string hash = taker_for(at->second.number, subject); !hash.empty())
+      return void(share.hash = std::move(hash));
+  }
+}
+
+bool SharedSubscriptions::has_connected(const std::string& group) {
+  const std::lock_guard lock(mutex_);
+  const auto first = present_.lower_bound({group, {}, {}});
+  return first != present_.end() && std::get<0>(first->first) == group;
+}
+
 std::string SharedSubscriptions::taker_for(uint32_t number, std::string_view subject,
                                            int64_t noted_ns) {
   const auto seat = seats_.find(number);

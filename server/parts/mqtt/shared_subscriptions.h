@@ -62,6 +62,9 @@ class SharedSubscriptions {
   // after its subscriptions have ended.
   void be_present(const Session& session, const Origin* device);
   bool empty() const { return is_empty_.load(std::memory_order_acquire); }
+  bool is_seat(router::SubRef member) const;
+  // Whether the client of one of the group's seats is connected.
+  bool has_connected(const std::string& group);
 
   // The names of the groups that have a seat.
   std::vector<std::string> groups();
@@ -71,6 +74,8 @@ class SharedSubscriptions {
   // The same for a message that was noted at this Unix time. It chooses the first seat from `drawn` on that is not newer.
   Share taker(const router::QueueGroup& group, std::string_view subject, int64_t noted_ns,
               size_t drawn);
+  // Chooses another seat, if there is one, for a copy that has waited while its session ended.
+  void replace_ended(Share& share, std::string_view subject);
 
  private:
   // The group, its pattern, and the hash of the client id.
@@ -87,7 +92,6 @@ class SharedSubscriptions {
   void place(const Seat& seat, const Origin* device);
   std::string taker_for(uint32_t number, std::string_view subject, int64_t noted_ns = INT64_MAX);
   bool accepts(const Seat& seat, std::string_view subject, int64_t noted_ns) const;
-  bool is_seat(router::SubRef member) const;
   bool has_group(const std::string& name) const;
   bool is_seated(const router::SubRef& member, const std::string& group,
                  std::string_view subject) const;

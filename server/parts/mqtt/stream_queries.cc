@@ -16,6 +16,7 @@
 #include "server/jetstream_host/setup/jetstream_setup.h"
 #include "server/parts/mqtt/records.h"
 #if PIPIT_JETSTREAM
+#include "jetstream/config/consumer_config_check.h"
 #include "jetstream/config/job_keys.h"
 #include "jetstream/formats/message_ttl.h"
 #include "jetstream/formats/publish_headers.h"
@@ -125,6 +126,22 @@ bool look_here(Reactor& here, const Account& account, const std::vector<std::str
 }
 
 }  // namespace
+
+bool has_reached_limit(const JsApiClient& api, const Result<void>& result) {
+  const js::Manager* const manager = manager_of(api.reactor().broker(), api.account());
+  return manager != nullptr && is_lack_of_room(result) && manager->settings().max->file != 0 &&
+         manager->settings().account_limits().max_storage != 0;
+}
+
+bool has_most_queues(const Broker& broker, const Account& account) {
+  const js::Manager* const manager = manager_of(broker, account);
+  const js::SetupRef stream = manager ? manager->catalogue().find(kQueueStream) : nullptr;
+  if (stream == nullptr) return false;
+  const js::Settings& settings = manager->settings();
+  const int64_t most =
+      js::max_consumers({stream->config, settings.account_limits(), settings.consumer_limits()});
+  return most > 0 && std::cmp_greater_equal(stream->consumers->count(), most);
+}
 
 std::vector<std::string> queue_names(const Broker& broker, const Account& account) {
   std::vector<std::string> names;
@@ -260,20 +277,24 @@ bool StreamSubjects::take(const Broker& broker, const Account& account,
   // A consumer delivers under the subject of the stored message, and no stream gets that again.
   if (message.subject.front() == '$' || message.reply.starts_with(js::kAckPrefix)) return false;
   refresh(broker, account, now_ns);
-  return std::ranges::any_of(subjects_, [&](const std::string& pattern) {
-    return proto::matches(pattern, message.subject);
-  });
+  return find(message.subject) != nullptr;
 }
 
 std::string_view StreamSubjects::acking_stream(const Broker& broker, const Account& account,
                                                std::string_view subject, int64_t now_ns) {
   refresh(broker, account, now_ns);
-  for (const size_t index : acking_) {
-    const auto& stream = *static_cast<const js::StreamSetup*>(setups_[index].get());
-    for (const std::string& pattern : stream.config.subjects)
-      if (proto::matches(pattern, subject)) return stream.name();
-  }
-  return {};
+  const Entry* const found = find(subject);
+  return found == nullptr ? std::string_view() : found->acking_stream;
+}
+
+// The subjects of an account's streams do not overlap.
+const StreamSubjects::Entry* StreamSubjects::find(std::string_view subject) {
+  if (subject == last_subject_) return last_found_;
+  last_subject_ = subject;
+  const size_t count = subject.starts_with('$') ? entries_.size() : plain_entries_;
+  for (size_t i = 0; i < count; ++i)
+    if (proto::matches(entries_[i].pattern, subject)) return last_found_ = &entries_[i];
+  return last_found_ = nullptr;
 }
 
 // Refreshes once per turn, or less often if there are many streams to compare.
@@ -285,13 +306,18 @@ void StreamSubjects::refresh(const Broker& broker, const Account& account, int64
   next_look_ns_ = now_ns + 1 + kRestForEachNs * static_cast<int64_t>(all.size());
   if (std::equal(all.begin(), all.end(), setups_.begin(), setups_.end())) return;
   setups_.assign(all.begin(), all.end());
-  subjects_.clear();
-  for (const js::SetupRef& stream : all)
-    for (const std::string& subject : stream->config.subjects)
-      if (!subject.starts_with('$')) subjects_.push_back(subject);
-  acking_.clear();
-  for (size_t index = 0; index < all.size(); ++index)
-    if (js::acks_for_mqtt(all[index]->config)) acking_.push_back(index);
+  entries_.clear();
+  plain_entries_ = 0;
+  last_subject_.clear();
+  last_found_ = nullptr;
+  for (const js::SetupRef& stream : all) {
+    const std::string_view acking =
+        js::acks_for_mqtt(stream->config) ? stream->name() : std::string_view();
+    for (const std::string& subject : stream->config.subjects) {
+      entries_.push_back({subject, acking});
+      if (!subject.starts_with('$')) std::swap(entries_.back(), entries_[plain_entries_++]);
+    }
+  }
 }
 #else
 namespace {
@@ -301,6 +327,8 @@ bool look_here(Reactor&, const Account&, const std::vector<std::string>&,
 }
 }  // namespace
 
+bool has_reached_limit(const JsApiClient&, const Result<void>&) { return false; }
+bool has_most_queues(const Broker&, const Account&) { return false; }
 std::vector<std::string> queue_names(const Broker&, const Account&) { return {}; }
 std::vector<std::string> stored_patterns(const Broker&, const Account&, std::string_view) {
   return {};

@@ -40,13 +40,17 @@ bool awaits_stream(const JsApiClient& api, const Result<void>& result);
 bool is_retriable(const Result<void>& result);
 // True if a stream has rejected `message` for its size or its headers, and not for the state of the stream or the store.
 bool is_unacceptable(const Result<void>& result, const proto::Message& message);
+// True if a limit has refused a write, although the account and the server have file storage.
+bool has_reached_limit(const JsApiClient& api, const Result<void>& result);
+// True if max_consumers allows no further queue in $MQTT_msgs.
+bool has_most_queues(const Broker& broker, const Account& account);
 // The names of the consumers of $MQTT_msgs, sorted.
 std::vector<std::string> queue_names(const Broker& broker, const Account& account);
 // The patterns with which this consumer is stored, as in QueueState. Empty if it does not exist.
 std::vector<std::string> stored_patterns(const Broker& broker, const Account& account,
                                          std::string_view queue);
 
-// Whether the stream exists and has the metadata `pipit.mqtt_ack`.
+// Whether the stream exists, and PUBACK packets wait for it.
 bool is_acking_stream(const JsApiClient& api, std::string_view stream);
 // Whether the message alone is larger than the stream's max_bytes.
 bool exceeds_max_bytes(const JsApiClient& api, std::string_view stream, std::string_view subject,
@@ -70,7 +74,7 @@ void count_dropped_copies(const Broker& broker, const Account& account, std::str
 void log_dropped_copies(const Broker& broker, bool is_final = false);
 uint64_t total_of_dropped_copies(const Broker& broker);
 
-// Whether $MQTT_msgs, an outbox or a stream with `pipit.mqtt_ack` has stored a message with this id at or after `since_unix_ns`.
+// Whether $MQTT_msgs, an outbox or an acking stream has stored a message with this id at or after `since_unix_ns`.
 // The store remembers only the latest ids of deleted messages. `headers` identify the sender.
 using HasQueuedId =
     std::function<bool(std::string_view headers, std::string_view id, int64_t since_unix_ns)>;
@@ -101,17 +105,27 @@ class StreamSubjects {
   // Whether a stream's subjects match this message. May be called inside a delivery.
   bool take(const Broker& broker, const Account& account, const proto::Message& message,
             int64_t now_ns);
-  // The stream with `pipit.mqtt_ack` that stores this subject, or an empty name. Valid until the next call of either method.
+  // The stream that stores this subject, if PUBACK packets wait for it; otherwise an empty name. Valid until the next call of either method.
   std::string_view acking_stream(const Broker& broker, const Account& account,
                                  std::string_view subject, int64_t now_ns);
 
  private:
+  // The views refer to `setups_`.
+  struct Entry {
+    std::string_view pattern, acking_stream;
+  };
+
   void refresh(const Broker& broker, const Account& account, int64_t now_ns);
+  // Returns null if no stream stores the subject.
+  const Entry* find(std::string_view subject);
 
   int64_t next_look_ns_ = 0;
-  std::vector<std::shared_ptr<const void>> setups_;  // the streams from which `subjects_` was built
-  std::vector<std::string> subjects_;
-  std::vector<size_t> acking_;  // indexes into `setups_`
+  std::vector<std::shared_ptr<const void>> setups_;  // the streams from which `entries_` was built
+  std::vector<Entry> entries_;
+  size_t plain_entries_ = 0;  // these come first; the other patterns begin with '$'
+  // The latest search. Each message with QoS 1 or 2 is looked up at least twice.
+  std::string last_subject_;
+  const Entry* last_found_ = nullptr;
 };
 
 struct QueueState {
@@ -127,6 +141,11 @@ struct QueueState {
   uint64_t start_seq = 0;  // 0: it started with new messages
   int64_t ack_wait_ns = 0, max_ack_pending = 0;
   bool in_memory = false;
+
+  // 0: there is none.
+  uint64_t last_unacknowledged() const {
+    return unacknowledged.empty() ? 0 : unacknowledged.back().stream_seq;
+  }
 };
 struct QueueStats {
   uint64_t last_seq = 0;           // of all queued messages

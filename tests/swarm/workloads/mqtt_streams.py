@@ -1,13 +1,10 @@
-"""A stream stores a device's topic. The device's acknowledgements do not cover that stream."""
+"""A stream stores a device's topic. The device's acknowledgements cover that stream."""
 
-from tests.swarm.exemptions import Documented
 from tests.swarm.ledger import label_of
 from tests.swarm.mqtt_client import FULL_STORE_ORDER, MqttClient, MqttPort
 from tests.swarm.order import overtakers
 from tests.swarm.streams import create_stream, read_stream
 from tests.swarm.workload import Workload
-
-LOST = Documented("GUARANTEES.md#mqtt", "a full disk or a crash loses a device's message after its PUBACK")
 
 
 class MqttStreams(Workload):
@@ -33,12 +30,15 @@ class MqttStreams(Workload):
         self.device.flush()
         self.client.call(f"{self.name}.last").wait()
         stored = [label_of(message.data) for message in read_stream(self.client, self.name).values()]
-        is_orderly = all(life.is_orderly for life in self.node.lives)
+        # Up to 0.7, a PUBACK does not cover the stream.
+        is_covered = not self.node.lives[0].is_old_release
         for publish in self.device.published:
-            allowed = 1 if self.qos == 2 and is_orderly else publish.attempts
-            self.expect(stored.count(publish.label) <= allowed, "a stream stores an attempt at most once", publish)
-            self.expect(publish.label in stored or not publish.is_confirmed, "a healthy stream stores each message",
-                        publish, unless=None if is_orderly else LOST)
+            self.expect(stored.count(publish.label) <= publish.attempts, "a stream stores an attempt at most once", publish)
+            if not is_covered:
+                continue
+            self.expect(self.qos < 2 or stored.count(publish.label) <= 1, "a stream stores QoS 2 once", publish,
+                        unless=self.port.repeated_qos2())
+            self.expect(publish.label in stored or not publish.is_confirmed, "a stream stores each confirmed message", publish)
         wrong = overtakers([publish.label for publish in self.device.published if publish.attempts == 1], stored)
         self.expect(not wrong, "a stream keeps a device's order", wrong,
                     unless=FULL_STORE_ORDER if self.node.had_disk_fault else None)

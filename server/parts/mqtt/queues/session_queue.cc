@@ -107,6 +107,7 @@ void SessionQueue::rewind(const QueueState* queue) {
     });
   flush_soon();
   if (queue == nullptr) return;
+  session().assume_sent(queue->last_unacknowledged());
   queues().rewind(device_.api(), *queue);
   state_ = State::open;
   if (queues().is_kept()) {

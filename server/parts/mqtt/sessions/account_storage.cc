@@ -17,7 +17,7 @@ AccountStorage::Conditions AccountStorage::conditions() const {
 }
 
 bool AccountStorage::is_current() const {
-  if (state_ == Loaded::failed || !waiting_.empty() || !refusal_.empty()) return false;
+  if (state_ == Loaded::failed || !waiting_.empty() || !refusal_.fault.empty()) return false;
   if (!has_streams(broker_, realm_.account().name)) return state_ == Loaded::in_memory;
   return state_ == Loaded::kept || (state_ != Loaded::in_memory && tried_with_ == conditions());
 }
@@ -52,6 +52,17 @@ bool AccountStorage::is_loading() {
   return !waiting_.empty();
 }
 
+// A session in memory would get acknowledgements that a restart breaks.
+std::string AccountStorage::refusal_of_session() {
+  if (realm_.queues().is_kept() && has_most_queues(broker_, realm_.account()))
+    return "a new persistent session is refused: its account has as many queues as max_consumers "
+           "allows";
+  const std::lock_guard lock(mutex_);
+  if (reached_limit_.empty()) return {};
+  return "a new persistent session is refused, because JetStream has no room for it: " +
+         reached_limit_;
+}
+
 void AccountStorage::begin() {
   Reactor& first = *broker_.reactors[0];
   if (realm_.is_retired(first)) return end();
@@ -59,7 +70,7 @@ void AccountStorage::begin() {
   {
     const std::lock_guard lock(mutex_);
     tried_with_ = conditions();
-    if (!refusal_.empty()) moved = {Loaded::refused, std::exchange(refusal_, {})};
+    if (!refusal_.fault.empty()) moved = std::exchange(refusal_, {});
   }
   const bool has_store = has_streams(broker_, realm_.account().name);
   if (state_ != Loaded::kept) {
@@ -78,8 +89,9 @@ void AccountStorage::create_streams() {
     disk_fault_ = result.error().text;
     if (result.ok()) return realm_.queues().set_lacks_streams(false);
     if (!is_loaded() || is_disk_fault(result) || is_busy_fault(result)) return;
+    const bool is_full = has_reached_limit(realm_.api(*broker_.reactors[0]), result);
     const std::lock_guard lock(mutex_);
-    refusal_ = result.error().text;
+    refusal_ = {Loaded::refused, result.error().text, false, is_full};
   });
 }
 
@@ -99,6 +111,7 @@ void AccountStorage::finish(const LoadResult& result) {
   report_health();
   const std::lock_guard lock(mutex_);
   state_ = result.state;
+  reached_limit_ = result.is_full ? result.fault : std::string();
   for (auto& [reactor, ready] : std::exchange(waiting_, {}))
     reactor->mailbox().post([tell = std::move(ready), is_ready] { tell(is_ready); });
 }

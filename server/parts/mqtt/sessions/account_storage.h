@@ -25,6 +25,8 @@ class AccountStorage {
   // [any thread] True if the state is in JetStream, and no load or move runs.
   bool is_loaded();
   bool is_loading();
+  // [a reactor] The JetStream limit that leaves no room for a new persistent session, or an empty string.
+  std::string refusal_of_session();
 
   // [the first reactor] Calls `done` there when the storage matches the account's present JetStream, or cannot.
   void follow_account(const std::function<void()>& done);
@@ -63,8 +65,9 @@ class AccountStorage {
   std::mutex mutex_;  // guards the members below; only the first reactor changes `state_`
   Loaded state_ = Loaded::failed;
   Conditions tried_with_;
-  std::string
-      refusal_;  // a limit has refused the lacking streams, so the state has to move to memory
+  // Its fault is set if the lacking streams were refused, so that the state has to move to memory.
+  LoadResult refusal_;
+  std::string reached_limit_;  // the fault of the last attempt, if it was LoadResult::is_full
   std::vector<std::pair<Reactor*, std::function<void(bool)>>> waiting_;
 };
 

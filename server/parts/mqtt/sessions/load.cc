@@ -41,7 +41,7 @@ struct StreamSettings {
   bool by_interest, one_a_subject;
 };
 constexpr StreamSettings kStreams[] = {{kSessionStream, "$MQTT.sess.>", false, true},
-                                       {"$MQTT_rmsgs", "$MQTT.rmsgs.>", false, true},
+                                       {kRetainedStream, "$MQTT.rmsgs.>", false, true},
                                        {kReceivedStream, "$MQTT.qos2.in.>", false, true},
                                        {kQueueStream, "$MQTT.msgs.>", true, false}};
 constexpr size_t kSessions = 0, kReceivedMessages = 2, kReadAtStart = 3;
@@ -101,7 +101,7 @@ class Loader : public std::enable_shared_from_this<Loader> {
     if (has_queues || is_busy_fault(result))
       return fail("the $MQTT streams cannot be created: " + result.error().text);
     set_failure({});
-    done_({Loaded::refused, result.error().text});
+    done_({Loaded::refused, result.error().text, false, has_reached_limit(api_, result)});
   }
 
   void set_failure(const std::string& why) {
@@ -309,7 +309,8 @@ class Loader : public std::enable_shared_from_this<Loader> {
     move_to_store(
         realm_, api_, find_stored, [self = shared_from_this()](const Result<SessionList>& moved) {
           if (!moved)
-            return self->done_({Loaded::not_moved, moved.error().text, self->unloaded_ == 0});
+            return self->done_({Loaded::not_moved, moved.error().text, self->unloaded_ == 0,
+                                has_reached_limit(self->api_, moved.error())});
           self->merge(moved.value());
           self->mend();
         });

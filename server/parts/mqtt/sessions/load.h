@@ -26,6 +26,7 @@ struct LoadResult {
   Loaded state = Loaded::failed;
   std::string fault = {};         // with `refused` and `not_moved`
   bool has_all_retained = false;  // `memory_limit` has left none on disk
+  bool is_full = false;           // `fault` is a limit of an account that has file storage
 };
 // The account's in-memory state before a load.
 struct MemoryState {

@@ -43,7 +43,7 @@ void log_unknown_record(const JsApiClient& api, std::string_view subject, uint64
 #if PIPIT_JETSTREAM
 namespace {
 
-constexpr std::string_view kRetainedStream = "$MQTT_rmsgs", kUndivided = "$MQTT.rmsgs";
+constexpr std::string_view kUndivided = "$MQTT.rmsgs";
 
 class Conversion : public std::enable_shared_from_this<Conversion> {
  public:
@@ -58,8 +58,7 @@ class Conversion : public std::enable_shared_from_this<Conversion> {
                                        {"$MQTT_qos2in", "$MQTT.qos2.in"},
                                        {kQueueStream, "$MQTT.msgs"},
                                        {kPubrelStream, "$MQTT.out"}})
-        if (const js::SetupRef stream = manager->catalogue().find(name))
-          convert(*stream, root, manager->settings().account_limits().max_consumers > 0);
+        if (const js::SetupRef stream = manager->catalogue().find(name)) convert(*stream, root);
     then(&Conversion::read_undivided);
   }
 
@@ -67,7 +66,7 @@ class Conversion : public std::enable_shared_from_this<Conversion> {
   using Step = void (Conversion::*)();
 
   // `root`: the tokens with which the stream's subjects begin.
-  void convert(const js::StreamSetup& stream, const std::string& root, bool has_consumer_limit) {
+  void convert(const js::StreamSetup& stream, const std::string& root) {
     js::StreamConfig config = stream.config;
     const std::string all = root + ".>";
     const bool is_known = std::erase_if(config.subjects, [&](const std::string& subject) {
@@ -81,8 +80,7 @@ class Conversion : public std::enable_shared_from_this<Conversion> {
     if (std::ranges::is_permutation(config.subjects, stream.config.subjects))
       config.subjects = stream.config.subjects;
     config.discard_new_per_subject = false;
-    if (config.retention == js::Retention::interest && config.max_consumers <= 0 &&
-        !has_consumer_limit)
+    if (config.retention == js::Retention::interest && config.max_consumers <= 0)
       config.max_consumers = kMaxSessionConsumers;
     if (config != stream.config) update(config);
     if (stream.name() != kRetainedStream) return;

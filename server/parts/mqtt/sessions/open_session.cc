@@ -6,6 +6,7 @@
 
 #include "protocol/short_hash.h"
 #include "server/broker/reactor.h"
+#include "server/parts/mqtt/orphaned_shares.h"
 #include "server/parts/mqtt/own_copy.h"
 #include "server/parts/mqtt/service.h"
 #include "server/parts/mqtt/sessions/filters.h"
@@ -265,7 +266,12 @@ void OpenSession::finish_step() {
 void OpenSession::run_drop() {
   drop_waits_ = writes_ > 0;
   if (drop_waits_) return;
+  const bool had_seats = std::ranges::any_of(
+      session_->collected, [](const QueueFilter& wish) { return !wish.group.empty(); });
   collect(QueueFilters(session_->collected), {});
+  if (had_seats)
+    return pass_on_queue(realm_, reactor_, *session_,
+                         [self = shared_from_this()] { self->run_drop(); });
   realm_.records().drop_session(api(), *session_, [self = shared_from_this()](const Result<void>&) {
     Session over = std::exchange(*self->session_, {});
     self->session_->client_id = std::move(over.client_id);

@@ -73,6 +73,11 @@ int64_t weight_of(const Session& session) {
   return sum;
 }
 
+bool Session::may_have_sent(uint64_t seq) {
+  return seq <= sent_seq || packet_id_before_move(seq) ||
+         std::ranges::count(releases(), seq, &Release::stream_seq) > 0;
+}
+
 std::optional<uint16_t> Session::packet_id_before_move(uint64_t seq) const {
   if (unfinished == nullptr) return {};
   for (const MovedRange& range : unfinished->moved) {

@@ -106,6 +106,8 @@ struct DueMessage {
   // Not 0: it is a further copy of this message of the queue, for another subscription identifier.
   uint64_t copy_of_seq = 0;
   int64_t subscribed_ns = 0;  // with `is_state`: the Unix time of the SUBSCRIBE
+  // The queue group of the shared subscription for which it is sent live with QoS 1 or 2, or null.
+  std::unique_ptr<std::string> group = nullptr;
 
   // Such a copy shares the bytes of its message, and the queue makes it again for the next connection.
   bool is_unsent_copy() const { return copy_of_seq != 0 && packet_id == 0; }
@@ -199,6 +201,7 @@ struct Unfinished {
 struct Session {
   static constexpr uint32_t kNeverExpires = 0xffffffff;
   static constexpr uint64_t kOutdated = 2;  // a `record_hash` that matches no record
+  static constexpr uint64_t kUnknownSeq = UINT64_MAX;
 
   std::string client_id;
   SessionSubscriptions subscriptions;
@@ -206,6 +209,8 @@ struct Session {
   std::unique_ptr<Unfinished> unfinished;  // null while all its fields are empty
   std::string consumer;                    // the name of its queue; empty: it has none
   uint64_t record_hash = 0;                // of the record on the disk; 0: there is none
+  uint64_t sent_seq =
+      kUnknownSeq;  // the client has got no later message of its queue; in memory only
   [[no_unique_address]] SessionAccess access;
   uint32_t expiry_s = 0;          // after the connection has ended; 0: the session ends with it
   uint32_t stored_changes = 0;    // the number of filters in its stored change records
@@ -223,6 +228,12 @@ struct Session {
   bool had_before_import(uint64_t seq, std::string_view subject) const;
   // Nothing: the message is in no MovedRange. 0: the session skips it. Otherwise the packet id under which it was sent.
   std::optional<uint16_t> packet_id_before_move(uint64_t seq) const;
+  // Call it before the queue is read. After a start or a move, all that the queue has delivered counts as sent.
+  void assume_sent(uint64_t seq) {
+    if (sent_seq == kUnknownSeq) sent_seq = seq;
+  }
+  // Whether the client may have this message of its queue.
+  bool may_have_sent(uint64_t seq);
   WillMessage* will() const { return unfinished ? unfinished->will.get() : nullptr; }
   std::span<const std::string> inherited() const {
     return unfinished ? unfinished->inherited : std::span<const std::string>();

@@ -335,7 +335,7 @@ void SessionMaintenance::shorten(const std::string& queue, uint64_t count) {
 
 void SessionMaintenance::drop_next(const std::string& queue, uint64_t count) {
   const auto drop = [this](const JsApiClient::Answer& message) {
-    dropped_.fetch_add(1, std::memory_order_relaxed);
+    count_dropped();
     api_->later([this, ack = std::string(message.reply)] { api_->publish(ack, {}, {}); });
     return true;
   };

@@ -41,8 +41,9 @@ class SessionMaintenance {
   SharedSubscriptions& seats() { return seats_; }
   // [any thread] These queues in memory have begun to drop messages. `why`: static text.
   void overflows(std::vector<std::string> queues, std::string_view why);
-  // [any thread] Messages that were dropped, because a client had too many.
+  // [any thread] Messages that were dropped, because a client had too many, or no member of their group was left.
   uint64_t dropped() const;
+  void count_dropped() { dropped_.fetch_add(1, std::memory_order_relaxed); }
 
  private:
   struct LongQueue {

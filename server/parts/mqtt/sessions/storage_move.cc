@@ -77,6 +77,7 @@ void detach_from_queue(Unfinished& rest) {
 
 void continue_in_memory(Session& session, Queues& queues) {
   session.record_hash = session.stored_changes = 0;
+  session.sent_seq = Session::kUnknownSeq;
   for (const SessionSubscription& sub : session.subscriptions) sub.after_seq = 0;
   if (!session.consumer.empty())
     queues.set_in_memory(session.consumer,
@@ -218,6 +219,7 @@ class MoveToStore : public std::enable_shared_from_this<MoveToStore> {
       });
       detach_from_queue(*rest);
     }
+    session.sent_seq = Session::kUnknownSeq;
     if (session.consumer.empty()) return;
     for (const SessionSubscription& sub : session.subscriptions)
       sub.after_seq = new_seq_of(sub.after_seq);

@@ -1,0 +1,316 @@
+#include "server/parts/mqtt/orphaned_shares.h"
+
+#include <algorithm>
+#include <deque>
+#include <memory>
+#include <string>
+#include <utility>
+#include <vector>
+
+#include "protocol/header_edit.h"
+#include "server/broker/broker.h"
+#include "server/broker/mqtt_subjects.h"
+#include "server/broker/reactor.h"
+#include "server/parts/mqtt/device.h"
+#include "server/parts/mqtt/message_headers.h"
+#include "server/parts/mqtt/own_copy.h"
+#include "server/parts/mqtt/send_window.h"
+#include "server/parts/mqtt/service.h"
+#include "server/parts/mqtt/sessions/filters.h"
+
+namespace pipit::mqtt {
+namespace {
+
+// Only a member's own reactor knows whether it has room. So this object visits the reactors in turn, and is used by one at a time.
+class OrphanedShares : public std::enable_shared_from_this<OrphanedShares> {
+ public:
+  // `session` is null if there is no queue to read.
+  OrphanedShares(MqttAccount& realm, Reactor& home, Session* session, std::function<void()> done)
+      : realm_(realm.shared_from_this()),
+        home_(home),
+        session_(session),
+        done_(std::move(done)),
+        progress_ns_(home.now_ns()) {}
+
+  // A message without a group is only removed from the queue.
+  void add(DueMessage due) {
+    charge_.add(due.weight());
+    left_.push_back(std::move(due));
+  }
+
+  void visit_later(Reactor& next) {
+    next.mailbox().post([self = shared_from_this(), &next] { self->visit(next); });
+  }
+
+  // A stopping server may not get to another visit.
+  void store_all() {
+    ++writes_;
+    for (DueMessage& due : std::exchange(left_, {})) {
+      const router::MatchRef match = realm_->account().interest.match(due.held.message.subject);
+      const router::QueueGroup* const group = group_of(due, match);
+      if (group == nullptr || !store(home_, *group, due)) left_.push_back(std::move(due));
+    }
+    end_write(home_);
+  }
+
+  // Reads the next part of the queue.
+  void read() {
+    realm_->queues().look(realm_->api(home_), {session_->consumer},
+                          [self = shared_from_this()](const QueueStats& look) {
+                            self->is_drained_ = true;
+                            if (look.queues.empty()) return self->visit(self->home_);
+                            self->pull(look.queues.front());
+                          });
+  }
+
+ private:
+  // The messages of one read, which share an fsync. A member without a session gets fewer at a visit, so that the members on
+  // other reactors get their share.
+  static constexpr size_t kBatch = 256, kSentAtOnce = 16;
+
+  void pull(const QueueState& queue) {
+    Queues& queues = realm_->queues();
+    session_->assume_sent(queue.last_unacknowledged());
+    if (!queues.is_kept()) {
+      auto all = queues.memory().take(queue.name, last_seq_, SIZE_MAX, SIZE_MAX, {}, nullptr);
+      queues.memory().leave(queue.name);
+      for (MemoryQueues::Queued& each : all) add_queued(std::move(each.held), each.seq);
+      return visit(home_);
+    }
+    JsApiClient& api = realm_->api(home_);
+    queues.rewind(api, queue);
+    // The next rewind brings back the messages that are not taken.
+    const auto take = [this](const JsApiClient::Answer& message) {
+      add_queued(own_copy(message.subject.substr(kQueueSubjects.size()), {}, message.headers,
+                          message.body),
+                 message.place().stream_seq);
+      return charge_.bytes() < bytes_ahead_on(home_);
+    };
+    api.pull({std::string(kQueueStream), queue.name, kBatch, api.patience_ns(), take,
+              [self = shared_from_this()](const Result<bool>&) { self->visit(self->home_); }});
+  }
+
+  void add_queued(HeldMessage held, uint64_t seq) {
+    DueMessage due{.held = std::move(held), .subscription_ids = {}, .stream_seq = seq};
+    proto::Message& message = due.held.message;
+    // A failing disk can undo acknowledgements, so a message may come again.
+    if (seq <= last_seq_) return add(std::move(due));
+    last_seq_ = seq;
+    is_drained_ = false;
+    const std::string prefix = own_prefix(Queues::hash_in(session_->consumer));
+    if (!message.subject.starts_with(prefix) || message.subject.size() == prefix.size())
+      return add(std::move(due));
+    message.subject.remove_prefix(prefix.size());
+    const std::string_view group = group_in(message.headers());
+    due.qos = std::max<uint8_t>(qos_in(message.headers()).value_or(1), 1);
+    if (due.qos == 2 && session_->may_have_sent(seq)) {
+      if (!has_qos_1(group)) return add(std::move(due));
+      due.qos = 1;
+    }
+    due.group = std::make_unique<std::string>(group);
+    add(std::move(due));
+  }
+
+  bool has_qos_1(std::string_view group) const {
+    return std::ranges::any_of(session_->subscriptions, [group](const SessionSubscription& sub) {
+      return sub.qos < 2 && sub.filter.starts_with("$share/") &&
+             queue_filters_of(sub.filter).front().group == group;
+    });
+  }
+
+  void visit(Reactor& here) {
+    if (realm_->is_retired(here)) return;
+    ++writes_;
+    ++idle_visits_;
+    sent_ = 0;
+    for (size_t count = 0; count < kBatch && sent_ < kSentAtOnce && !left_.empty(); ++count) {
+      if (!place(here, left_.front())) break;
+      charge_.remove(left_.front().weight());
+      left_.pop_front();
+      idle_visits_ = 0;
+      has_busy_member_ = false;
+    }
+    end_write(here);
+  }
+
+  // A visit ends when its writes have, which bounds the writes in progress.
+  void end_write(Reactor& here) {
+    if (--writes_ > 0) return;
+    here.mailbox().publish();
+    const std::vector<Reactor*>& reactors = here.broker().reactors;
+    const auto self = shared_from_this();
+    if (left_.empty()) {
+      if (session_ != nullptr)
+        home_.mailbox().post(
+            [self] { self->is_drained_ ? std::exchange(self->done_, {})() : self->read(); });
+    } else if (idle_visits_ < reactors.size()) {
+      visit_later(*reactors[(here.index() + size_t{1}) % reactors.size()]);
+    } else {
+      idle_visits_ = 0;
+      has_busy_member_ = false;
+      realm_->api(here).in_a_second([self, &here] { self->visit(here); });
+    }
+  }
+
+  // Earlier releases stored only the queue name, without the filter's hash.
+  static const router::QueueGroup* group_of(const DueMessage& due, const router::MatchRef& match) {
+    if (!match) return nullptr;
+    for (const router::QueueGroup& group : match->groups)
+      if (group.share.empty() ? group.name == router::queue_of(*due.group)
+                              : group.share == *due.group || group.name == *due.group)
+        return &group;
+    return nullptr;
+  }
+
+  // False: the message has to try another reactor, or wait.
+  bool place(Reactor& here, const DueMessage& due) {
+    if (due.group == nullptr) return settle(here, due);
+    SharedSubscriptions& seats = realm_->upkeep().seats();
+    const router::MatchRef match = realm_->account().interest.match(due.held.message.subject);
+    if (const router::QueueGroup* const group = group_of(due, match)) {
+      if (seats.has_connected(group->share) && store(here, *group, due)) return true;
+      if (send(here, *match, *group, due)) return settle(here, due);
+      const auto is_seat = [&seats](const router::SubRef& ref) { return seats.is_seat(ref); };
+      const bool has_tried_all = idle_visits_ >= here.broker().reactors.size() ||
+                                 std::ranges::all_of(group->members, is_seat);
+      // Once a visit waits for an fsync, the following messages share it.
+      if ((has_tried_all || writes_ > 1) && store(here, *group, due)) return true;
+      if (!has_tried_all) return false;
+      if (has_busy_member_ && charge_.owner()->may_grow(1) &&
+          here.now_ns() - progress_ns_ < here.settings().options.mqtt.ack_wait_ns)
+        return false;
+    }
+    realm_->upkeep().count_dropped();
+    return settle(here, due);
+  }
+
+  // Always true, as the result of place().
+  bool settle(Reactor& here, const DueMessage& due) {
+    remove_original(here, due.stream_seq);
+    return true;
+  }
+
+  void remove_original(Reactor& here, uint64_t seq) {
+    if (seq != 0) realm_->queues().acknowledge(realm_->api(here), session_->consumer, seq);
+  }
+
+  static HeldMessage as_published(const DueMessage& due) {
+    const proto::Message& message = due.held.message;
+    std::string headers(message.headers()), reply(message.reply);
+    remove_queue_marks(headers);
+    if (due.stream_seq != 0) {
+      proto::remove_header(headers, "Nats-Msg-Id");
+      reply = restore_headers(headers);
+      mark_response(headers, reply);
+    }
+    proto::set_header(headers, kMqttQosHeader, std::to_string(due.qos));
+    return own_copy(message.subject, reply, headers, message.body());
+  }
+
+  // Leaf links are left out, because the other server would also deliver the message to its plain subscribers again.
+  bool send(Reactor& here, const router::MatchResult& match, const router::QueueGroup& group,
+            const DueMessage& due) {
+    const size_t count = group.members.size();
+    const auto drawn = static_cast<size_t>(here.random().below(count));
+    for (size_t i = 0; i < count; ++i) {
+      const size_t at = (drawn + i) % count;
+      const router::SubRef& ref = group.members[at];
+      Endpoint* const member =
+          ref.reactor == here.index() && ref.import == 0 ? here.at(ref.connection) : nullptr;
+      if (member == nullptr || member->closing()) continue;
+      const SubscriptionRecord* const sub = member->subscriptions().at(ref.sub, ref.generation);
+      if (sub == nullptr ||
+          !may_read(member->rights().get(), sub->subject(), group.name, due.held.message.subject))
+        continue;
+      if (member->pending_bytes() > 4 * bytes_ahead_on(here)) {
+        has_busy_member_ = true;
+        continue;
+      }
+      HeldMessage held = as_published(due);
+      MailItem item(held.message, held.slab.detach(), *router::MatchRef::share(&match).detach());
+      item.message.for_client = true;
+      item.kind = MailItem::Kind::queue;
+      item.origin = realm_->api(here).origin();
+      item.group = static_cast<uint32_t>(&group - match.groups.data());
+      item.member = static_cast<uint32_t>(at);
+      here.delivery().handle(item);
+      progress_ns_ = here.now_ns();
+      ++sent_;
+      return true;
+    }
+    return false;
+  }
+
+  bool store(Reactor& here, const router::QueueGroup& group, const DueMessage& due) {
+    const std::string_view subject = due.held.message.subject;
+    const auto drawn = static_cast<size_t>(here.random().below(group.members.size()));
+    Share share = realm_->upkeep().seats().taker(group, subject, INT64_MAX, drawn);
+    if (share.hash.empty()) return false;
+    const uint64_t seq = due.stream_seq;
+    const auto copy = std::make_shared<StoredPublish>();
+    copy->held = as_published(due);
+    copy->subject = subject;
+    copy->qos = due.qos;
+    copy->shares.push_back(std::move(share));
+    if (seq != 0) {
+      copy->id = "$share " + session_->consumer + " " + std::to_string(seq);
+      copy->replaced_bytes = moved_bytes_ += due.weight() + subject.size();
+    }
+    // A failing store must not delay the session's end by a minute for each batch.
+    copy->insists = !has_lost_copy_;
+    JsApiClient& api = realm_->api(here);
+    copy->gives_up = [&api] { return !has_streams(api.reactor().broker(), api.account().name); };
+    copy->done = [self = shared_from_this(), &here, &api, seq](const Result<void>& result) {
+      self->has_lost_copy_ = !result.ok();
+      if (!result.ok()) self->realm_->upkeep().count_dropped();
+      api.later([self, &here, seq] {
+        self->remove_original(here, seq);
+        self->end_write(here);
+      });
+    };
+    ++writes_;
+    progress_ns_ = here.now_ns();
+    realm_->records().store(api, copy);
+    return true;
+  }
+
+  const std::shared_ptr<MqttAccount> realm_;
+  Reactor& home_;
+  Session* const session_;
+  std::function<void()> done_;
+  std::deque<DueMessage> left_;
+  MemoryCharge charge_{realm_->connected_owner(), MemoryKind::mqtt};  // of `left_`
+  uint64_t last_seq_ = 0;                                             // read from the queue
+  uint64_t moved_bytes_ = 0;                                          // from this queue to others
+  int64_t progress_ns_;           // when a member last took a message
+  size_t writes_ = 0, sent_ = 0;  // of this visit, which counts as one write itself
+  size_t idle_visits_ = 0;        // that the first message has had
+  bool has_busy_member_ = false;  // one of those visits has found a member without room
+  bool is_drained_ = false, has_lost_copy_ = false;
+};
+
+}  // namespace
+
+void pass_on_window(Device& device, bool is_stopping) {
+  std::vector<DueMessage> messages = device.window().take_shares();
+  if (messages.empty()) return;
+  Reactor& home = device.endpoint().reactor();
+  const auto shares =
+      std::make_shared<OrphanedShares>(device.mqtt_account(), home, nullptr, nullptr);
+  for (DueMessage& due : messages) shares->add(std::move(due));
+  if (is_stopping && !home.delivery().busy()) return shares->store_all();
+  shares->visit_later(home);
+}
+
+void pass_on_queue(MqttAccount& realm, Reactor& reactor, Session& session,
+                   std::function<void()> done) {
+  const auto shares = std::make_shared<OrphanedShares>(realm, reactor, &session, std::move(done));
+  // Messages of other accounts bypass the queue.
+  if (session.unfinished != nullptr)
+    for (DueMessage& due : std::exchange(session.unfinished->due, {}))
+      if (due.group != nullptr && (due.qos == 1 || !due.duplicate)) shares->add(std::move(due));
+  // Publishers may just have chosen the session's seats.
+  realm.api(reactor).after_publishes([shares] { shares->read(); });
+}
+
+}  // namespace pipit::mqtt

@@ -1,0 +1,30 @@
+// Passes the messages of a shared subscription to another member when their member's session has ended (MQTT 5, 4.8.2).
+//
+// This covers unacknowledged messages with QoS 1, and messages with QoS 2 that were never sent. Each goes to the first of:
+//   1. the queue of a connected member with a session;
+//   2. another connected member on this server, while it has room, so that the backlog does not make it a slow consumer;
+//   3. the queue of an offline member.
+// Otherwise it waits for room, and counts as dropped if no member is left, or if none takes a message for ack_wait.
+#pragma once
+#include <functional>
+
+namespace pipit {
+class Reactor;
+}
+
+namespace pipit::mqtt {
+
+class Device;
+class MqttAccount;
+struct Session;
+
+// [the device's reactor] Empties the window of a closed device that has no Session. With `is_stopping`, the queues of other
+// members get their messages before this returns, unless it is called inside a delivery.
+void pass_on_window(Device& device, bool is_stopping = false);
+
+// [`reactor`, not inside a delivery] Empties the queue of a session whose seats were just removed. Later calls `done` there,
+// unless the server stops or the account is removed. The caller keeps `session` alive and unchanged until then.
+void pass_on_queue(MqttAccount& realm, Reactor& reactor, Session& session,
+                   std::function<void()> done);
+
+}  // namespace pipit::mqtt
