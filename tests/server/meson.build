@@ -106,6 +106,7 @@ python_env = {'PYTHONPATH': meson.project_source_root(), 'PYTHONDONTWRITEBYTECOD
 foreach name, kind : {
     'process': ['process_test.py', 'process'],
     'log': ['log_test.py', 'process'],
+    'localhost': ['localhost_test.py', 'process'],
     'operators': ['operator_test.py', 'process'],
     'monitoring port': ['monitor_http_test.py', 'process'],
     'metrics': ['metrics_test.py', 'process'],

@@ -34,7 +34,7 @@ std::string ip_text(std::string_view ip);
 
 enum class Resolve : uint8_t {
   numeric,    // `host` has to be an address; never waits
-  reachable,  // only families of which this machine has an address
+  reachable,  // only those that an interface of this machine may reach, if there are any
   all,
 };
 // The addresses of `host`, the preferred one first. May wait for a name server. Errc::address: the text says why there

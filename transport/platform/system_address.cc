@@ -2,8 +2,12 @@
 
 #include <uv.h>
 
+#include <algorithm>
+#include <cstddef>
 #include <cstring>
 #include <memory>
+#include <utility>
+#include <vector>
 
 #include "transport/platform/address.h"
 #ifdef _WIN32
@@ -11,6 +15,16 @@
 #endif
 
 namespace pipit::net {
+namespace {
+
+// The first byte tells the loopback addresses of a family: 127.0.0.0/8 and ::1.
+bool may_reach(const std::vector<OwnAddress>& own, const std::string& ip) {
+  return std::ranges::any_of(own, [&ip](const OwnAddress& each) {
+    return each.ip.size() == ip.size() && (!each.is_loopback || each.ip[0] == ip[0]);
+  });
+}
+
+}  // namespace
 
 SystemAddress::SystemAddress(const SocketAddress& address) {
   if (address.ip.size() == sizeof(in_addr)) {
@@ -55,25 +69,29 @@ Result<std::vector<SocketAddress>> resolve(const std::string& host, uint16_t por
   hints.ai_socktype = SOCK_STREAM;
   if (which == Resolve::numeric) hints.ai_flags = AI_NUMERICHOST;
 #ifdef _WIN32
-  // Without AI_ADDRCONFIG, with which a machine that is offline does not find "localhost".
   start_winsock();
   const auto text_of = [](int code) { return uv_strerror(lookup_error(code)); };
 #else
-  if (which == Resolve::reachable) hints.ai_flags = AI_ADDRCONFIG;
   const auto text_of = gai_strerror;
 #endif
   addrinfo* list = nullptr;
   if (const int code = getaddrinfo(host.c_str(), nullptr, &hints, &list); code != 0)
     return Error{Errc::address, 0, "getaddrinfo", text_of(code)};
   const std::unique_ptr<addrinfo, void (*)(addrinfo*)> owner(list, &freeaddrinfo);
+  // Not AI_ADDRCONFIG, which ignores the loopback interface, and so may drop the addresses of "localhost".
+  const std::vector<OwnAddress> own =
+      which == Resolve::reachable ? own_addresses() : std::vector<OwnAddress>();
   std::vector<SocketAddress> found;
+  size_t reachable = 0;
   for (const addrinfo* each = list; each != nullptr; each = each->ai_next) {
     if (each->ai_family != AF_INET && each->ai_family != AF_INET6) continue;
     SystemAddress address;
     std::memcpy(&address.storage, each->ai_addr, each->ai_addrlen);
     found.push_back(address.ip_address());
     found.back().port = port;
+    if (may_reach(own, found.back().ip)) std::swap(found[reachable++], found.back());
   }
+  if (reachable > 0) found.erase(found.begin() + static_cast<ptrdiff_t>(reachable), found.end());
   return found;
 }
 
