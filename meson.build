@@ -148,7 +148,7 @@ if windows and tls_wish != 'disabled'
   tls_wish = 'mbedtls'
 endif
 # In other prefixes (Conan, vcpkg) it is found by its files for pkg-config or CMake. Debian's 2.28 comes
-# without either. 4 has another API.
+# without either. 4 has another API, and 3.6.0 drops input after a session ticket.
 mbedtls = []
 mbedtls_found = tls_wish not in ['disabled', 'openssl']
 if mbedtls_found
@@ -164,8 +164,8 @@ if mbedtls_found
 endif
 # Reactors and handshakes share keys: without its locks they would be used by two threads at once.
 foreach need, condition : {
-    'version 2.28 or 3.6': '(MBEDTLS_VERSION_MAJOR == 2 ? MBEDTLS_VERSION_NUMBER >= 0x021C0000 : ' +
-                           'MBEDTLS_VERSION_MAJOR == 3 && MBEDTLS_VERSION_NUMBER >= 0x03060000)',
+    'version 2.28 or 3.6.1+': '(MBEDTLS_VERSION_MAJOR == 2 ? MBEDTLS_VERSION_NUMBER >= 0x021C0000 : ' +
+                           'MBEDTLS_VERSION_MAJOR == 3 && MBEDTLS_VERSION_NUMBER >= 0x03060100)',
     'a build with MBEDTLS_THREADING_C': 'defined(MBEDTLS_THREADING_C)'}
   if mbedtls_found and not cxx.compiles('#include <mbedtls/version.h>\n#if !' + condition + '\n#error\n#endif',
       dependencies: mbedtls, name: 'mbed TLS is ' + need)
@@ -182,8 +182,8 @@ if tls_wish not in ['disabled', 'mbedtls']
 endif
 tls_found = mbedtls_found or openssl.found()
 if not tls_found and tls_wish != 'disabled'
-  assert(tls_wish == 'auto', 'tls needs mbed TLS 2.28 or 3.6, or OpenSSL 3; -Dtls=disabled leaves TLS out')
-  warning('TLS is left out, because there is no mbed TLS 2.28 or 3.6, and no OpenSSL 3')
+  assert(tls_wish == 'auto', 'tls needs mbed TLS 2.28 or 3.6.1, or OpenSSL 3; -Dtls=disabled leaves TLS out')
+  warning('TLS is left out, because there is no mbed TLS 2.28 or 3.6.1, and no OpenSSL 3')
 endif
 libcrypt = dependency('libcrypt', required: get_option('bcrypt'), kwargs: linked)
 sodium = dependency('libsodium', required: get_option('nkeys').disable_auto_if(not has_part['tokens']), kwargs: linked)

@@ -124,12 +124,12 @@ inline void sha256(const unsigned char* data, size_t size, unsigned char* out) {
 inline bool prepare_library() { return true; }
 #endif
 
-// From now on the certificate counts as one that says nothing of what its key is for.
-inline void forget_key_usage(mbedtls_x509_crt& certificate) {
+// From now on the certificate counts as one that lacks these extensions, which are MBEDTLS_X509_EXT_ flags.
+inline void forget_extension(mbedtls_x509_crt& certificate, int extensions) {
 #if MBEDTLS_VERSION_MAJOR >= 3
-  certificate.MBEDTLS_PRIVATE(ext_types) &= ~MBEDTLS_X509_EXT_KEY_USAGE;
+  certificate.MBEDTLS_PRIVATE(ext_types) &= ~extensions;
 #else
-  certificate.ext_types &= ~MBEDTLS_X509_EXT_KEY_USAGE;
+  certificate.ext_types &= ~extensions;
 #endif
 }
 

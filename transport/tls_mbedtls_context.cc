@@ -103,6 +103,9 @@ Result<std::unique_ptr<mbed::Pair>> load_pair(const TlsCertificate& files,
       !fault.empty())
     return wrong_file(place_of, files.cert_file,
                       "TLS certificate " + pem_source_name(files.cert_file) + ": " + fault);
+  // It is for the peer to judge what the certificate may be used for. mbed TLS would find no cipher suite for it.
+  mbed::forget_extension(*pair->chain.get(),
+                         MBEDTLS_X509_EXT_KEY_USAGE | MBEDTLS_X509_EXT_EXTENDED_KEY_USAGE);
   if (const std::string fault =
           parse_file(files.key_file, std::bind_front(&mbed::parse_key, pair->key.get()));
       !fault.empty())
@@ -407,6 +410,8 @@ Result<std::shared_ptr<const TlsContext>> TlsContext::load_client(const std::str
     TlsOptions curves;
     curves.curve_preferences = policy.curve_preferences;
     for (const std::string_view name : kCurves) curves.curve_preferences.emplace_back(name);
+    if (curve_info(kCurveOfCertificates) != nullptr)
+      curves.curve_preferences.emplace_back(kCurveOfCertificates);
     PIPIT_TRY(set_groups(curves, *impl));
   }
   auto pins = pins_of(policy.pinned_certs);
@@ -417,11 +422,12 @@ Result<std::shared_ptr<const TlsContext>> TlsContext::load_client(const std::str
     return std::shared_ptr<const TlsContext>(new TlsContext(std::move(impl)));
   }
   const std::string file = ca_file.empty() ? system_authorities() : ca_file;
-  if (file.empty()) {
+  if (const std::string fault = file.empty() ? file : load_authorities(*impl, file); !fault.empty())
+    return wrong("TLS authorities " + pem_source_name(file) + ": " + fault);
+  if (ca_file.empty()) (void)load_authorities(*impl, authorities_beside(file));
+  if (impl->authorities->raw.len == 0) {
     if (!system_checks_chains()) return wrong("the system has no trusted CA certificates");
     impl->asks_system = true;
-  } else if (const std::string fault = load_authorities(*impl, file); !fault.empty()) {
-    return wrong("TLS authorities " + pem_source_name(file) + ": " + fault);
   }
   mbedtls_ssl_conf_ca_chain(config, impl->authorities.get(), nullptr);
   mbedtls_ssl_conf_authmode(config, MBEDTLS_SSL_VERIFY_REQUIRED);

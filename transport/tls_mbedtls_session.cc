@@ -23,11 +23,34 @@ const char* fault_of_server(uint32_t faults) {
   return (faults & MBEDTLS_X509_BADCERT_CN_MISMATCH) != 0 ? kCertificateOfAnother : nullptr;
 }
 
-// The library is not told an address, because it would send it as SNI, which RFC 6066 forbids.
-int check_address(void* context, mbedtls_x509_crt* certificate, int depth, uint32_t* faults) {
+// What a client needs to verify the chain of its server.
+struct ServerCheck {
+  std::string address;  // that the client asks for, as bytes; empty: it has a name
+  const mbedtls_x509_crt* authorities = nullptr;
+  uint32_t untrusted = 0;  // that fault, if an issuer has it
+};
+
+bool is_listed(const mbedtls_x509_crt& certificate, const mbedtls_x509_crt* list) {
+  for (; list != nullptr; list = list->next)
+    if (list->raw.len == certificate.raw.len &&
+        std::memcmp(list->raw.p, certificate.raw.p, list->raw.len) == 0)
+      return true;
+  return false;
+}
+
+// Called for each certificate of a server's chain, its own last. As in Go, that one needs no issuer if it is among the
+// authorities itself, and its key usage does not matter.
+int check_server(void* context, mbedtls_x509_crt* certificate, int depth, uint32_t* faults) {
   constexpr int kIpAddress = MBEDTLS_ASN1_CONTEXT_SPECIFIC | 7;
-  const std::string& wanted = *static_cast<const std::string*>(context);
-  if (depth != 0 || wanted.empty()) return 0;
+  ServerCheck& check = *static_cast<ServerCheck*>(context);
+  check.untrusted |= *faults & MBEDTLS_X509_BADCERT_NOT_TRUSTED;
+  *faults &= ~check.untrusted;
+  if (depth != 0) return 0;
+  if (!is_listed(*certificate, check.authorities)) *faults |= check.untrusted;
+  mbed::forget_extension(*certificate, MBEDTLS_X509_EXT_KEY_USAGE);
+  // The library is not told an address, because it would send it as SNI, which RFC 6066 forbids.
+  const std::string& wanted = check.address;
+  if (wanted.empty()) return 0;
   for (const mbedtls_x509_sequence* i = &certificate->subject_alt_names; i != nullptr; i = i->next)
     if ((i->buf.tag & (MBEDTLS_ASN1_TAG_CLASS_MASK | MBEDTLS_ASN1_TAG_VALUE_MASK)) == kIpAddress &&
         std::string_view(reinterpret_cast<const char*>(i->buf.p), i->buf.len) == wanted)
@@ -47,7 +70,7 @@ int check_by_system(void* context, mbedtls_x509_crt* certificate, int depth, uin
     chain.emplace_back(reinterpret_cast<const char*>(each->raw.p), each->raw.len);
   *faults &= ~uint32_t{MBEDTLS_X509_BADCERT_NOT_TRUSTED};
   if (!system_trusts_server(chain)) *faults |= MBEDTLS_X509_BADCERT_NOT_TRUSTED;
-  return check_address(context, certificate, depth, faults);
+  return check_server(context, certificate, depth, faults);
 }
 
 // Called for each certificate of a client's chain, its own last.
@@ -56,7 +79,7 @@ int record_chain(void* context, mbedtls_x509_crt* certificate, int depth, uint32
   chain.emplace(chain.begin(), reinterpret_cast<const char*>(certificate->raw.p),
                 certificate->raw.len);
   // Go checks only the extended usage of a client's certificate, so some authorities omit "digital signature".
-  if (depth == 0) mbed::forget_key_usage(*certificate);
+  if (depth == 0) mbed::forget_extension(*certificate, MBEDTLS_X509_EXT_KEY_USAGE);
   return 0;
 }
 
@@ -70,7 +93,7 @@ struct TlsSession::Impl {
   std::string* out = nullptr;
   std::string fault;
   bool client = false;
-  std::string address;  // of the server that the client asks for, as bytes; empty: it has a name
+  ServerCheck server;
   std::vector<std::string> chain;  // see TlsPeer
 
   static int send(void* self, const unsigned char* bytes, size_t size) {
@@ -175,12 +198,13 @@ std::unique_ptr<TlsSession> TlsSession::make_client(std::shared_ptr<const TlsCon
   if (session == nullptr) return nullptr;
   Impl& impl = *session->impl_;
   impl.client = true;
-  impl.address = parse_ip(host);
-  if (mbedtls_ssl_set_hostname(impl.ssl.get(), impl.address.empty() ? host.c_str() : nullptr) != 0)
+  impl.server = {parse_ip(host), impl.context->impl().authorities.get()};
+  if (mbedtls_ssl_set_hostname(impl.ssl.get(),
+                               impl.server.address.empty() ? host.c_str() : nullptr) != 0)
     return nullptr;
   mbedtls_ssl_set_verify(impl.ssl.get(),
-                         impl.context->impl().asks_system ? &check_by_system : &check_address,
-                         &impl.address);
+                         impl.context->impl().asks_system ? &check_by_system : &check_server,
+                         &impl.server);
   return session;
 }
 

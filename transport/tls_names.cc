@@ -1,7 +1,11 @@
 #include "transport/tls_names.h"
 
+#include <utility>
+
+#include "transport/platform/file.h"
 #include "transport/platform/process.h"
 #include "transport/platform/system_data.h"
+#include "transport/tls_pem.h"
 
 namespace pipit::net {
 namespace {
@@ -17,6 +21,21 @@ int hex_digit(char c) {
 std::string system_authorities() {
   const std::string said = environment_variable("SSL_CERT_FILE").value_or("");
   return said.empty() ? authorities_file() : said;
+}
+
+std::string authorities_beside(const std::string& bundle) {
+  std::string all;
+  if (auto text = read_pem_source(bundle)) all = std::move(text).value();
+  const size_t known = all.size();
+  for (const std::string& file : files_in_authority_folders()) {
+    // Pipes and devices, whose reads may never end, have no size.
+    if (file_status(file).value_or(FileStatus()).size == 0) continue;
+    const auto text = read_pem_source(file);
+    if (text && text.value().find("-----BEGIN CERTIFICATE-----") != std::string::npos &&
+        all.find(text.value()) == std::string::npos)
+      all.append(text.value()).append("\n");
+  }
+  return all.substr(known);
 }
 
 std::string key_curve_fault(std::string_view curve) {

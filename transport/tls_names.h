@@ -34,6 +34,9 @@ inline constexpr const char* kCertificateEarly = "certificate: it is not valid y
 
 // The file of the authorities that this system trusts, as Go finds it; empty: there is none.
 std::string system_authorities();
+// PEM text with the further authorities in the system's folders. It omits the files that `bundle`, the result of
+// system_authorities(), contains, because most systems keep each authority in both places.
+std::string authorities_beside(const std::string& bundle);
 
 // Returns an error text if clients cannot use a server key on this curve, given by the library's
 // name. Empty for a usable curve, or a key without one.

@@ -515,11 +515,17 @@ Result<std::shared_ptr<const TlsContext>> TlsContext::load_client(const std::str
     return std::shared_ptr<const TlsContext>(new TlsContext(std::move(impl)));
   }
   const std::string file = ca_file.empty() ? system_authorities() : ca_file;
-  if (file.empty()) return wrong("the system has no trusted CA certificates");
-  auto authorities = load_certificates({{}, file, "TLS authorities"}, false);
-  if (!authorities.ok()) return authorities.take_error();
-  for (const ossl::Ptr<X509>& authority : authorities.value())
-    lib.X509_STORE_add_cert(lib.SSL_CTX_get_cert_store(context), authority.get());
+  const auto trust = [context](const std::string& source) -> Result<void> {
+    auto authorities = load_certificates({{}, source, "TLS authorities"}, false);
+    if (!authorities.ok()) return authorities.take_error();
+    for (const ossl::Ptr<X509>& authority : authorities.value())
+      lib.X509_STORE_add_cert(lib.SSL_CTX_get_cert_store(context), authority.get());
+    return {};
+  };
+  const std::string further = ca_file.empty() ? authorities_beside(file) : "";
+  const bool has_further = !further.empty() && trust(further).ok();
+  if (file.empty() && !has_further) return wrong("the system has no trusted CA certificates");
+  if (!file.empty()) PIPIT_TRY(trust(file));
   lib.X509_VERIFY_PARAM_set_flags(lib.SSL_CTX_get0_param(context), X509_V_FLAG_PARTIAL_CHAIN);
   lib.SSL_CTX_set_verify(context, SSL_VERIFY_PEER, nullptr);
   return std::shared_ptr<const TlsContext>(new TlsContext(std::move(impl)));

@@ -51,12 +51,12 @@ def prefixes_of_their_own(folder):
     check(any(f"{folder}/openssl/lib" in unit for unit in units), "the broker would load another OpenSSL")
 
 
-def unusable_mbedtls(major, minor, cause, folder):
+def unusable_mbedtls(major, minor, patch, cause, folder):
     (folder / "include/mbedtls").mkdir(parents=True)
     (folder / "include/mbedtls/version.h").write_text(
-        f"#define MBEDTLS_VERSION_MAJOR {major}\n#define MBEDTLS_VERSION_NUMBER 0x{major:02x}{minor:02x}0000\n")
+        f"#define MBEDTLS_VERSION_MAJOR {major}\n#define MBEDTLS_VERSION_NUMBER 0x{major:02x}{minor:02x}{patch:02x}00\n")
     for name in MBED_TLS:
-        describe(folder, name, f"{major}.{minor}.0", folder / "include")
+        describe(folder, name, f"{major}.{minor}.{patch}", folder / "include")
     for name in PACKAGES[:-1]:
         describe(folder, name)
     # Without a description meson would take the system's OpenSSL, so that one looks too old.
@@ -105,7 +105,8 @@ def in_a_folder(case):
 
 tap([(name, partial(in_a_folder, case)) for name, case in [
     ("each library lies in a prefix of its own", prefixes_of_their_own),
-    ("mbed TLS 4 is passed over", partial(unusable_mbedtls, 4, 1, "version 2.28 or 3.6")),
-    ("mbed TLS without threads is passed over", partial(unusable_mbedtls, 3, 6, "a build with MBEDTLS_THREADING_C")),
+    ("mbed TLS 4 is passed over", partial(unusable_mbedtls, 4, 1, 0, "version 2.28 or 3.6")),
+    ("mbed TLS 3.6.0 is passed over", partial(unusable_mbedtls, 3, 6, 0, "version 2.28 or 3.6.1")),
+    ("mbed TLS without threads is passed over", partial(unusable_mbedtls, 3, 6, 1, "a build with MBEDTLS_THREADING_C")),
     ("a build without JetStream needs no simdjson, and says that it has no TLS", no_simdjson_without_jetstream),
     ("a CMake project changes its flags, and limits the compilers", a_cmake_project)]])

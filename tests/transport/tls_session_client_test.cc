@@ -1,8 +1,10 @@
 // Proves the client's end of a TlsSession: whom it trusts, and that a name is checked. The server's end is
 // one, too.
 #include <doctest/doctest.h>
+#include <sys/stat.h>
 
 #include <array>
+#include <cstdlib>
 #include <span>
 #include <string>
 
@@ -80,6 +82,52 @@ TEST_CASE("a client trusts the authorities it is given, for the host that it ask
   CHECK(outcome(server, ca_file, "127.0.0.1").done);
   CHECK(outcome(server, ca_file, "127.0.0.2").fault == kCertificateOfAnother);
   CHECK_FALSE(TlsContext::load_client("/nowhere/ca.pem").ok());
+}
+
+TEST_CASE("both ends accept a server certificate whose key usage lacks signatures") {
+  TlsFiles files;
+  TlsOptions options;
+  options.certificates.push_back(files.write(issue(
+      {.issuer = &files.authority, .rsa = true, .key_usage = "keyEncipherment,dataEncipherment"})));
+  CHECK(outcome(load(options), files.authority_file(), "localhost").heard == "hello");
+}
+
+TEST_CASE("a client trusts a server's own certificate without its issuers, and no other of them") {
+  TlsFiles files;
+  const auto between = issue({.name = "between", .issuer = &files.authority, .authority = true});
+  const auto own = issue({.issuer = &between});
+  const std::string sibling = issue({.issuer = &between}).certificate_pem();
+  for (const std::string& issuers : {std::string(), between.certificate_pem()}) {
+    TlsOptions options;
+    options.certificates.push_back({own.certificate_pem() + issuers, own.key_pem()});
+    const auto server = load(options);
+    CHECK(outcome(server, own.certificate_pem(), "localhost").done);
+    CHECK(outcome(server, own.certificate_pem(), "other.test").fault == kCertificateOfAnother);
+    CHECK(outcome(server, sibling, "localhost").fault == kCertificateUntrusted);
+  }
+}
+
+TEST_CASE("without a ca_file a client trusts the bundle and each file in SSL_CERT_DIR") {
+  TlsFiles in_folder, in_bundle, unknown;
+  in_folder.authority = issue({.name = "in a folder"});
+  in_bundle.authority = issue({.name = "in the bundle"});
+  const pipit::test::TempDir folder;
+  folder.write("private.crt", in_folder.authority.certificate_pem());
+  folder.write("README", "no certificate");
+  folder.write("cut.pem", "-----BEGIN CERTIFICATE-----\nMIIB");
+  REQUIRE(::mkfifo((folder.path() / "pipe").c_str(), 0600) == 0);
+  const std::string bundle = in_bundle.authority_file();
+  // NOLINTBEGIN(concurrency-mt-unsafe): this test has no threads
+  ::setenv("SSL_CERT_DIR", ("/nowhere:" + folder.path().string()).c_str(), 1);
+  ::setenv("SSL_CERT_FILE", bundle.c_str(), 1);
+  const auto server = load(in_folder.options());
+  CHECK(outcome(server, "", "localhost").done);
+  CHECK(outcome(load(in_bundle.options()), "", "localhost").done);
+  CHECK(outcome(load(unknown.options()), "", "localhost").fault == kCertificateUntrusted);
+  CHECK(outcome(server, bundle, "localhost").fault == kCertificateUntrusted);
+  ::unsetenv("SSL_CERT_DIR");
+  ::unsetenv("SSL_CERT_FILE");
+  // NOLINTEND(concurrency-mt-unsafe)
 }
 
 TEST_CASE("a client sends a name as SNI, and never an address") {

@@ -4,11 +4,15 @@
 #include <span>
 #include <string>
 #include <string_view>
+#include <vector>
 
 namespace pipit::net {
 
 // The file of the authorities that the system trusts, as Go finds it. Empty: there is none, as on Windows.
 std::string authorities_file();
+// The paths of all entries in the folders of authorities, as Go finds them: those in SSL_CERT_DIR, or else the system's.
+// Windows has none.
+std::vector<std::string> files_in_authority_folders();
 // Windows checks chains itself, because it downloads most authorities only when it first needs them.
 bool system_checks_chains();
 // `chain`: the certificates that a server has shown, in DER, its own first. Its name is not checked. The call may wait for the

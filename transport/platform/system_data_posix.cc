@@ -1,3 +1,9 @@
+#include <dirent.h>
+
+#include <algorithm>
+#include <string>
+#include <vector>
+
 #include "transport/platform/file.h"
 #include "transport/platform/process.h"
 #include "transport/platform/system_data.h"
@@ -11,6 +17,22 @@ std::string authorities_file() {
         "/etc/ssl/cert.pem"})
     if (is_readable(file)) return file;
   return {};
+}
+
+std::vector<std::string> files_in_authority_folders() {
+  std::string folders = environment_variable("SSL_CERT_DIR").value_or("");
+  if (folders.empty()) folders = "/etc/ssl/certs:/etc/pki/tls/certs";
+  std::vector<std::string> files;
+  for (size_t begin = 0, end = 0; begin < folders.size(); begin = end + 1) {
+    end = std::min(folders.find(':', begin), folders.size());
+    const std::string folder = folders.substr(begin, end - begin);
+    DIR* const list = opendir(folder.c_str());
+    if (list == nullptr) continue;
+    // NOLINTNEXTLINE(concurrency-mt-unsafe): no other thread has this list
+    while (const dirent* const entry = readdir(list)) files.push_back(folder + '/' + entry->d_name);
+    closedir(list);
+  }
+  return files;
 }
 
 bool system_checks_chains() { return false; }

@@ -60,6 +60,7 @@ std::string change_text(const SYSTEMTIME& when) {
 }  // namespace
 
 std::string authorities_file() { return {}; }
+std::vector<std::string> files_in_authority_folders() { return {}; }
 
 bool system_checks_chains() { return true; }
 
