@@ -39,7 +39,8 @@ Result<std::unique_ptr<Server>> Server::create_with(Options options,
 
 Result<std::unique_ptr<Server>> Server::Impl::create(Options options, const PartList& parts,
                                                      int64_t health_minute_ns,
-                                                     uint64_t inherited_memory_limit) {
+                                                     uint64_t inherited_memory_limit,
+                                                     DefaultStore default_store) {
   net::reserve_standard_descriptors();
   Result<PartList> types = complete_parts(parts);
   if (!types) return types.take_error();
@@ -49,6 +50,7 @@ Result<std::unique_ptr<Server>> Server::Impl::create(Options options, const Part
   const std::string misfit = memory_misfit(options, limit);
   auto impl = std::make_unique<Impl>(std::move(options), std::move(types).value(), health_minute_ns,
                                      inherited_memory_limit);
+  impl->broker_.default_store = std::move(default_store);
   impl->warn_of(misfit);
   PIPIT_TRY(impl->bind());
   return std::unique_ptr<Server>(new Server(std::move(impl)));

@@ -34,10 +34,11 @@ namespace pipit {
 
 class Server::Impl final : private BrokerOwner {
  public:
-  // Like Server::create_with(), with the arguments of Broker.
+  // Like Server::create_with(), with the arguments and members of Broker.
   static Result<std::unique_ptr<Server>> create(Options options, const PartList& parts,
                                                 int64_t health_minute_ns,
-                                                uint64_t inherited_memory_limit = 0);
+                                                uint64_t inherited_memory_limit = 0,
+                                                DefaultStore default_store = {});
   static Broker& broker_of(Server& server) { return server.impl_->broker_; }
   // `types`: a result of complete_parts().
   Impl(Options options, PartList types, int64_t health_minute_ns, uint64_t inherited_memory_limit);

@@ -50,6 +50,13 @@ namespace js {
 class JetStream;
 }
 
+// The `store_dir` that the `pipit` binary has chosen for options without one.
+struct DefaultStore {
+  std::string dir;
+  std::string domain_dir;  // it would take this one if that existed; may be `dir`
+  bool is_temporary = false;
+};
+
 struct Broker {
   // `inherited_memory_limit` applies if Options::memory_limit is 0.
   explicit Broker(Options given, int64_t minute_ns = kHealthMinuteNs,
@@ -116,7 +123,8 @@ struct Broker {
   HangWatch* hangs = nullptr;
   std::function<int64_t()>
       watchdog_step;  // [any thread] returns the nanoseconds until the next call
-  // These two are set before the reactors run.
+  // These three are set before the reactors run.
+  DefaultStore default_store;      // empty in the library, and if the options have a `store_dir`
   std::string store_folder;        // js::Settings::folder; empty: no JetStream
   bool imports_store = false;      // it only copies a nats-server's streams
   BrokerOwner* owner = nullptr;    // null: there is none to notify

@@ -16,6 +16,7 @@
 #include "server/jetstream_host/import/store_secrets.h"
 #include "server/jetstream_host/import/stream_copier.h"
 #include "server/jetstream_host/setup/store_folder.h"
+#include "server/process/default_store.h"
 #include "server/server_impl.h"
 #include "transport/platform/file.h"
 
@@ -94,6 +95,9 @@ int import_store(const std::string& program, const ImportSource& source, Options
     if (level == LogLevel::error || level == LogLevel::fatal)
       std::fprintf(stderr, "%s: %s\n", program.c_str(), std::string(line).c_str());
   };
+  const auto fallback = choose_default_store(options.jetstream);
+  if (!fallback) return fail(fallback.error().text);
+  if (options.jetstream.store_dir.empty()) options.jetstream.store_dir = fallback.value().dir;
   const auto server = Server::create(options);
   if (!server) return fail(server.error().text);
   Server::Impl::broker_of(*server.value()).imports_store = true;
@@ -121,7 +125,8 @@ int import_store(const std::string& program, const ImportSource& source, Options
   }
   server.value()->stop();
   if (taken == streams.size()) {
-    const std::string store = js::Storage::store_folder(jetstream_folder_of(options.jetstream));
+    const std::string store =
+        js::Storage::store_folder(find_jetstream_folder(options.jetstream.store_dir));
     if (const auto written = write_import_record(store, streams); !written)
       std::fprintf(stderr, "%s: %s\n", program.c_str(), written.error().text.c_str());
   }

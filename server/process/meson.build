@@ -3,7 +3,7 @@ subdir('platform')
 process_sources = files('cpu_count.cc', 'flags.cc', 'heap_watch.cc', 'log_file.cc', 'log_output.cc', 'ports_file.cc',
   'reload.cc', 'run.cc', 'watchdog.cc')
 if has_part['jetstream']
-  process_sources += files('check_store.cc', 'import_store.cc')
+  process_sources += files('check_store.cc', 'default_store.cc', 'import_store.cc')
 endif
 if has_part['jetstream'] and has_part['mqtt']
   process_sources += files('backup_file.cc', 'export_backup.cc')

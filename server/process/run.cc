@@ -29,6 +29,7 @@
 #include "server/process/check_store.h"
 #include "server/process/commit.h"
 #include "server/process/cpu_count.h"
+#include "server/process/default_store.h"
 #include "server/process/export_backup.h"
 #include "server/process/flags.h"
 #include "server/process/heap_watch.h"
@@ -378,8 +379,10 @@ int serve(Options options, ProcessOptions process, const Flags& flags,
       print_before_log(LogLevel::fatal, program, why);
     return kExitFailed;
   };
-  auto created =
-      Server::Impl::create(std::move(options), built_parts(), health_minute_ns, inherited_limit);
+  auto store = PIPIT_JETSTREAM ? choose_default_store(options.jetstream) : DefaultStore();
+  if (!store.ok()) return fail(store.error().text);
+  auto created = Server::Impl::create(std::move(options), built_parts(), health_minute_ns,
+                                      inherited_limit, std::move(store).value());
   if (!created.ok()) return fail(with_limit(created.error()));
   Server& server = *created.value();
   announce(server, shown, plain_passwords, say);

@@ -101,6 +101,7 @@ BRINGS = {"mqtt": ("jetstream",), "history": ("jetstream",), "outbox": ("leaf", 
           "fronts": ("leaf", "history", "presence", "jetstream")}
 # These may include every part. The commands of the binary among them are compiled only with their parts.
 ABOVE_PARTS = ("server/parts/built_parts.", "server/process/backup_file.", "server/process/check_store.cc",
+               "server/process/default_store.cc",
                "server/process/export_backup.cc", "server/process/import_store.cc", "server/package/", "server/pch/",
                "tests/", "bench/", "docs/")
 # Headers that every part may include, because using them links nothing of their own part.

@@ -64,7 +64,9 @@ class Runner:
         # glibc then fills allocated and freed memory with a pattern.
         environment = {"MALLOC_PERTURB_": "165", **os.environ, **test["env"]}
         began, limit = time.monotonic(), test["timeout"] * TIMEOUT_FACTOR
-        with tempfile.TemporaryFile() as out, tempfile.TemporaryFile() as err:
+        with tempfile.TemporaryFile() as out, tempfile.TemporaryFile() as err, tempfile.TemporaryDirectory() as state:
+            # A broker without a store_dir must not write to the user's state folder.
+            environment["STATE_DIRECTORY"] = state
             process = subprocess.Popen(test["cmd"], cwd=test["workdir"] or self.build, env=environment,
                                        stdin=subprocess.DEVNULL, stdout=out, stderr=err, start_new_session=True)
             self._groups.add(process.pid)

@@ -77,7 +77,7 @@ js::Settings jetstream_settings(const Broker& broker) {
   s.server_name = broker.settings()->tcp_info.server_name;
   s.server_id = broker.server_id;
   s.server_version = broker.settings()->tcp_info.version;
-  s.folder = jetstream_folder_of(o);
+  s.folder = find_jetstream_folder(store_dir_of(broker));
   s.sync_always = o.sync_always;
   s.sync_interval_ns = o.sync_interval_ns;
   s.compact_interval_ns = o.compact_interval_ns;
@@ -151,7 +151,7 @@ void tell(const Broker& broker, const js::Settings& settings) {
   const auto say = [&](const std::string& line) { broker.log.line(LogLevel::info, line); };
   say("Starting JetStream");
   if (settings.strict) say("  Strict:          true");
-  if (broker.options.jetstream.store_dir.empty())
+  if (broker.default_store.is_temporary)
     broker.log.line(LogLevel::warning,
                     "Temporary storage directory used, data could be lost on system reboot");
   say("  Max Memory:      " + told(settings.max->memory));
@@ -201,6 +201,8 @@ Result<std::unique_ptr<js::JetStream>> open_jetstream(Broker& broker, size_t des
   } else if (auto made = js::store::make_directories(settings.folder); !made) {
     Error why = made.take_error();
     why.text = place + "could not create storage directory " + settings.folder + ": " + why.text;
+    if (said.store_dir.empty())
+      why.text += "; name another folder with `store_dir` or the -sd flag";
     return why;
   }
   if (settings.max->file < 0) {
@@ -217,9 +219,8 @@ Result<std::unique_ptr<js::JetStream>> open_jetstream(Broker& broker, size_t des
     why.text = place + "cannot open the store in " + folder + ": " + why.text;
     if (why.sys_errno != EWOULDBLOCK) return why;
     why.text += "; give each server its own folder with `store_dir` or the -sd flag";
-    if (const std::string own = own_store_dir(said.domain);
-        said.store_dir.empty() && !folder.starts_with(own))
-      why.text += ", or create the folder " + own;
+    if (const DefaultStore& chosen = broker.default_store; chosen.domain_dir != chosen.dir)
+      why.text += ", or create the folder " + chosen.domain_dir;
     return why;
   };
   if (!opened) return failed(opened.take_error());

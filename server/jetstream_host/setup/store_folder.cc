@@ -7,6 +7,9 @@
 #include "jetstream/store/disk_vfs.h"
 #include "jetstream/store/memory_vfs.h"
 #include "jetstream/store/stream_list.h"
+#include "server/broker/broker.h"
+#include "server/buffers/budget/memory_use.h"
+#include "server/config/config_origins.h"
 #include "server/files/file_path.h"
 #include "transport/platform/file.h"
 
@@ -49,32 +52,49 @@ bool is_used_store(const std::string& folder) {
 }
 
 std::string find_jetstream_folder(const std::string& store_dir) {
+  if (store_dir == kNoDisk) return store_dir;
   std::string below = store_dir + "/jetstream";
   if (!has_store(store_dir)) return below;
   return has_store(below) && may_have_streams(below) ? below : store_dir;
 }
 
-std::string own_store_dir(std::string domain) {
+bool has_pipit_streams(const std::string& store_dir) {
+  const std::string folder = find_jetstream_folder(store_dir);
+  return has_store(folder) && may_have_streams(folder);
+}
+
+StorePlace StorePlace::temporary() {
   std::error_code error;
-  const std::filesystem::path temporary = std::filesystem::temp_directory_path(error);
+  std::filesystem::path folder = std::filesystem::temp_directory_path(error);
+  if (error) folder = "/tmp";
+  return {(folder / "nats").string(), folder.string()};
+}
+
+std::string StorePlace::own(std::string domain) const {
+  if (domain.empty()) return common;
   std::ranges::replace(domain, '/', '.');  // no domain has a dot
-  const std::string name = domain.empty() ? "nats" : "nats-" + domain;
-  return ((error ? std::filesystem::path("/tmp") : temporary) / system_path(name)).string();
+  return (system_path(parent) / system_path("nats-" + domain)).string();
 }
 
-std::string default_store_dir(const std::string& domain) {
-  std::error_code ignored;
-  std::string own = own_store_dir(domain);
-  if (domain.empty() || std::filesystem::exists(system_path(own), ignored)) return own;
-  const std::string common = own_store_dir({});
-  const std::string folder = find_jetstream_folder(common);
-  return has_store(folder) && may_have_streams(folder) ? common : own;
+std::string StorePlace::store_dir(const std::string& domain) const {
+  std::string folder = own(domain);
+  if (!net::file_status(folder) && has_pipit_streams(common)) return common;
+  return folder;
 }
 
-std::string jetstream_folder_of(const JetStreamOptions& options) {
-  if (options.store_dir == kNoDisk) return options.store_dir;
-  return find_jetstream_folder(options.store_dir.empty() ? default_store_dir(options.domain)
-                                                         : options.store_dir);
+const std::string& store_dir_of(const Broker& broker) {
+  const std::string& configured = broker.options.jetstream.store_dir;
+  return configured.empty() ? broker.default_store.dir : configured;
+}
+
+Result<void> require_store_dir(const Broker& broker) {
+  const JetStreamOptions& options = broker.options.jetstream;
+  if (!options.enabled || !store_dir_of(broker).empty()) return {};
+  return Error{Errc::invalid_config, 0, "Server::create",
+               place_of(broker.options, options.enabled) +
+                   "JetStream needs a store_dir: name a folder, or \":memory:\" to use no disk. "
+                   "Pipit 0.7 and earlier used " +
+                   StorePlace::temporary().store_dir(options.domain)};
 }
 
 }  // namespace pipit

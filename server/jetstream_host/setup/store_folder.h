@@ -6,9 +6,11 @@
 #pragma once
 #include <string>
 
-#include "pipit/options.h"
+#include "pipit/result.h"
 
 namespace pipit {
+
+struct Broker;
 
 // Whether the files of a store lie directly in `folder`.
 bool is_store_folder(const std::string& folder);
@@ -17,17 +19,30 @@ bool is_store_folder(const std::string& folder);
 bool is_used_store(const std::string& folder);
 
 // The parent folder of the store: `store_dir` itself if it has a store and `store_dir`/jetstream has no stream, else
-// `store_dir`/jetstream. Reads a store only if both exist, and changes none.
+// `store_dir`/jetstream. Reads a store only if both exist, and changes none. kNoDisk stays as it is.
 std::string find_jetstream_folder(const std::string& store_dir);
 
-// "nats" in the folder for temporary files, as for nats-server; with a JetStream domain, "nats-<domain>".
-std::string own_store_dir(std::string domain);
+// Whether Pipit's store below `store_dir` has a client's stream. True as well if it cannot be read.
+bool has_pipit_streams(const std::string& store_dir);
 
-// The `store_dir` of a server that has none: own_store_dir(), unless that does not exist and "nats" has streams; then
-// "nats". Whether a server runs there does not matter.
-std::string default_store_dir(const std::string& domain);
+// A place for the stores of servers that have no `store_dir`.
+struct StorePlace {
+  std::string common;  // the `store_dir` without a JetStream domain
+  std::string parent;  // of the folders "nats-<domain>"
 
-// find_jetstream_folder() of the configured or the default `store_dir`. kNoDisk stays as it is.
-std::string jetstream_folder_of(const JetStreamOptions& options);
+  // nats-server's: "nats" in the folder for temporary files.
+  static StorePlace temporary();
+
+  // The folder of `domain`, or `common` if that is empty.
+  std::string own(std::string domain) const;
+  // own(), unless that does not exist and `common` has Pipit's streams. Whether a server runs there does not matter.
+  std::string store_dir(const std::string& domain) const;
+};
+
+// The configured `store_dir`, or else the default of the `pipit` binary.
+const std::string& store_dir_of(const Broker& broker);
+
+// Errc::invalid_config if JetStream is enabled and store_dir_of() is empty.
+Result<void> require_store_dir(const Broker& broker);
 
 }  // namespace pipit

@@ -11,6 +11,7 @@
 #include "server/jetstream_host/setup/configured_streams.h"
 #include "server/jetstream_host/setup/jetstream_accounts.h"
 #include "server/jetstream_host/setup/jetstream_setup.h"
+#include "server/jetstream_host/setup/store_folder.h"
 #include "server/monitor/streams/jetstream_reports.h"
 #include "server/parts/jetstream/ack_rules.h"
 #include "server/parts/jetstream/takeover.h"
@@ -25,6 +26,7 @@ class JetStreamPart final : public ServerPart {
   explicit JetStreamPart(PartContext& context) : context_(context), broker_(context.broker) {}
 
   Result<void> start(StartStep step) override {
+    if (step == StartStep::before_ports) return require_store_dir(broker_);
     // If nats-server still runs on the same ports, binding has already failed. The import needs the
     // monitoring port, which is bound later.
     if (step == StartStep::before_reactors && broker_.options.jetstream.enabled)

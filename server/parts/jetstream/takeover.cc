@@ -311,18 +311,16 @@ void Takeover::report_unused_streams() const {
 Result<void> take_over_nats_store(Broker& broker, const PartList& parts) {
   const JetStreamOptions& options = broker.options.jetstream;
   if (options.store_dir == kNoDisk) return {};
-  std::string source = options.store_dir;
-  if (source.empty()) {
-    source = default_store_dir(options.domain);
+  const std::string& source = store_dir_of(broker);
+  if (options.store_dir.empty()) {
     // nats-server has no folder for each domain, but the streams there may be those of another server, such as a hub.
-    if (const std::string common = own_store_dir({});
+    if (const std::string common = StorePlace::temporary().common;
         common != source && !find_nats_streams(common).empty())
       broker.log.line(
           LogLevel::warning,
           common + " holds streams of a nats-server; to import them, set it as store_dir");
   }
-  return Takeover(broker, parts, std::move(source),
-                  js::Storage::store_folder(jetstream_folder_of(options)))
+  return Takeover(broker, parts, source, js::Storage::store_folder(find_jetstream_folder(source)))
       .run();
 }
 

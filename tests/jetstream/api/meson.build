@@ -40,6 +40,8 @@ test('JetStream keeps definitions, and shows losses in health', python, args: [f
   env: api_test_env, suite: 'jetstream', protocol: 'tap', timeout: 120)
 test('The folder of the store, as people treat it', python, args: [files('store_folder_test.py'), pipit],
   env: api_test_env, suite: 'jetstream', protocol: 'tap')
+test('The default folder of the store', python, args: [files('default_store_test.py'), pipit],
+  env: api_test_env, suite: 'jetstream', protocol: 'tap', timeout: 120)
 test('JetStream beside the genuine server', python,
   args: [files('differential_test.py'), pipit, '--episodes', '10'],
   env: api_test_env, suite: 'genuine', protocol: 'tap', timeout: 180)
