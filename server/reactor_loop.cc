@@ -7,6 +7,7 @@
 #include "server/buffers/budget/limit_sizes.h"
 #include "server/client/inproc_clients.h"
 #include "server/nats/connection.h"
+#include "server/threads/callback_scope.h"
 #include "transport/platform/socket.h"
 #include "transport/tcp_stream.h"
 
@@ -101,6 +102,17 @@ int64_t ReactorLoop::ms_to_deadline(int64_t now_ns) const {
   // No event reports a step of the system's clock, by which some deadlines move.
   const int64_t left = std::clamp<int64_t>(deadline - now_ns, 0, ClockWatch::kLookEveryNs);
   return (left + kNsPerMs - 1) / kNsPerMs;
+}
+
+void ReactorLoop::announce_shutdown(bool only_in_process) {
+  if (!reactor_.events().wanted()) return;
+  InprocClients::of(reactor_).serve_callers();  // some may not have been opened yet
+  for (uint32_t slot = 0; slot < reactor_.slot_count(); ++slot)
+    if (Endpoint* const each = reactor_.at(slot);
+        each != nullptr && (!only_in_process || each->way() == kInProcess))
+      reactor_.events().announce_shutdown(*each);
+  const CallbackScope scope;
+  reactor_.events().tell();
 }
 
 void ReactorLoop::set_paused(bool is_paused) {

@@ -68,6 +68,9 @@ class ReactorLoop {
   // too. A host that never waits is spared these system calls.
   void expect_waits();
 
+  // [its thread] Calls Options::on_event with the last event of each connection, or only of in-process clients, while these
+  // clients and JetStream still work.
+  void announce_shutdown(bool only_in_process);
   // [its thread] Pauses or resumes the input of its clients and links.
   void set_paused(bool is_paused);
   // [its thread] Calls `then`, possibly inline, once `condition` is true or the reactor's clock has reached `deadline_ns`. Checks

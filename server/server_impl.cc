@@ -449,6 +449,14 @@ void Server::Impl::continue_stop(StopStage stage) {
       // Each reactor must begin the current stage of a dismissal before any resumes its clients.
       if (dismissal_.clients.empty()) return next();
       return on_each([](Impl&, ReactorLoop&, const Done& done) { done(); });
+    case StopStage::events:  // before `calls`, which runs what on_event publishes
+      if (!broker_.options.on_event) return next();
+      return visit_loops(
+          [](Impl&, ReactorLoop& loop, const Done& done) {
+            loop.announce_shutdown(false);
+            done();
+          },
+          next);
     case StopStage::calls:  // the application's queued calls, and the purges of its unfinished puts
       return on_each([](Impl&, ReactorLoop& loop, const Done& done) {
         loop.set_paused(false);  // the stop may have interrupted a dismissal

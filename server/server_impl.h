@@ -75,6 +75,7 @@ class Server::Impl final : private BrokerOwner {
   // In the order of continue_stop().
   enum class StopStage : uint8_t {
     dismissal,
+    events,
     calls,
     pause,
     refuse,

@@ -55,7 +55,13 @@ void Server::Impl::dismiss_in_process_clients() {
       done();
     });
   };
-  visit_loops(run_calls, [this] { dismiss_due_clients(); });
+  const auto announce = [](Impl&, ReactorLoop& loop, const Reactor::Done& done) {
+    loop.announce_shutdown(true);
+    done();
+  };
+  visit_loops(announce, [this, run_calls] {
+    if (!stops_) visit_loops(run_calls, [this] { dismiss_due_clients(); });
+  });
 }
 
 void Server::Impl::dismiss_due_clients() {

@@ -371,10 +371,7 @@ void Endpoint::notify_system(ConnectionEvent::Kind kind) {
 
 void Endpoint::note(ConnectionEvent::Kind kind, std::string_view reason) {
   if (broker_.system != nullptr) notify_system(kind);
-  if (!reactor_.events().wanted()) return;
-  const std::string_view transport = transport_name(way_);
-  reactor_.events().note({kind, shown_number(cid_), transport, peer().host, peer().port,
-                          details().name, details().user, reason, way_.protocol == Protocol::http});
+  if (reactor_.events().wanted()) reactor_.events().note(*this, kind, reason);
 }
 
 // ---- Log and monitoring.

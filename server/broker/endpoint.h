@@ -296,6 +296,9 @@ class Endpoint : private Pauses::Reader {
   bool opened_ : 1 = false;    // monitoring knows it
   bool closing_ : 1 = false;
   bool finished_ : 1 = false;
+  friend class EventQueue;  // which owns the next two
+  bool has_first_event_ : 1 = false;
+  bool has_last_event_ : 1 = false;
   const WayIn way_;
   const uint32_t slot_;
   SenderRules sender_rules_;

@@ -3,11 +3,14 @@
 // told.
 #pragma once
 #include <string>
+#include <string_view>
 #include <vector>
 
 #include "pipit/options.h"
 
 namespace pipit {
+
+class Endpoint;
 
 class EventQueue {
  public:
@@ -15,8 +18,10 @@ class EventQueue {
 
   bool wanted() const { return callback_ != nullptr; }
   bool empty() const { return events_.empty(); }
-  // `transport` and `reason` are static texts; the others are copied.
-  void note(const ConnectionEvent& event);
+  // `reason` is a static text. No event follows `disconnected`.
+  void note(Endpoint& client, ConnectionEvent::Kind kind, std::string_view reason);
+  // Notes the last event ahead of the shutdown that will close `client`. Closes it now if it has not logged in.
+  void announce_shutdown(Endpoint& client);
   // Those noted so far; what happens meanwhile waits for the next call.
   void tell();
 

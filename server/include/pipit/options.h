@@ -59,7 +59,8 @@ struct ConnectionEvent {
   bool is_http = false;
 };
 // Called on the thread that serves the client, between messages. It may use a Client. The texts are
-// valid until it returns. Several threads may call it at the same time.
+// valid until it returns. Several threads may call it at the same time. A stop reports `disconnected` for all
+// clients before it finishes their requests and closes them, so that in-process clients can still store these events.
 using EventCallback = std::function<void(const ConnectionEvent&)>;
 
 struct WebsocketOptions {
@@ -121,8 +122,8 @@ struct ListenerOptions {
 // JetStream: stored messages. The names are those of a `jetstream` block.
 struct JetStreamOptions {
   bool enabled = false;
-  // Empty: "nats[-<domain>]" in the temp folder. ":memory:": no disk is used, even by file streams, and all
-  // data ends with the server; a process may run any number of such servers.
+  // Required by the library. ":memory:": no disk is used, even by file streams, and all data ends with the
+  // server; a process may run any number of such servers.
   std::string store_dir = {};
   // Bytes of all streams in memory; -1: three quarters of the machine's memory.
   int64_t max_memory_store = -1;
