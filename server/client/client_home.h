@@ -20,6 +20,7 @@
 #include "server/client/client_inbox.h"
 #include "server/client/client_link.h"
 #include "server/client/js_api/api_window.h"
+#include "server/client/stderr_reports.h"
 #include "transport/timer_heap.h"
 
 namespace pipit {
@@ -55,7 +56,7 @@ class ClientHome {
   bool has_queued_callbacks() const { return !inbox_.empty(); }
   bool has_queued_replies() const { return replies_ != nullptr && replies_->waiting > 0; }
   // Reports an error that no call or callback of the program gets: to `on_error`, to status(), and to the log of
-  // an in-process server.
+  // an in-process server. Without `on_error` and a log, it goes to stderr.
   virtual void report_failure(const Error& error) = 0;
   // As ClientLink::send_now().
   virtual void send_now() {}
@@ -141,6 +142,7 @@ class ClientHome {
   const std::shared_ptr<ClientLink> link_;
   ClientInbox inbox_, priority_inbox_;
   ApiWindow api_window_{256};
+  StderrReports stderr_;
   bool has_memory_limit_ = false;  // receive buffers count towards a memory_limit
 
  private:

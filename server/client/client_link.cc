@@ -24,6 +24,8 @@ namespace {
 // Of a control line besides subject, reply and their sizes.
 constexpr size_t kLineRest = 32;
 
+constexpr std::chrono::milliseconds kWakeLatency{1}, kMaxExtension{1000};
+
 int64_t answers_now_ns() { return std::chrono::steady_clock::now().time_since_epoch().count(); }
 
 constexpr const char* kDrainCall = "Subscription::drain";
@@ -420,7 +422,15 @@ bool ClientLink::wait_until(std::unique_lock<std::mutex>& lock, Clock::time_poin
   }
   Waiting self{over_for_job ? over_for_job : over, std::make_shared<std::condition_variable>()};
   waiting_.push_back(&self);
-  const bool is_over = self.changed->wait_until(lock, deadline, std::cref(self.over));
+  bool is_over = false;
+  for (int round = 0; round < 2 && !is_over; ++round) {
+    is_over = self.changed->wait_until(lock, deadline, std::cref(self.over));
+    // If this thread wakes late, the process was suspended, and the home has not read what arrived meanwhile. So the pause
+    // extends the wait, as in PeerTime.
+    const Clock::time_point now = Clock::now();
+    if (now - deadline < kWakeLatency) break;
+    deadline = now + std::min<Clock::duration>(now - deadline, kMaxExtension);
+  }
   std::erase(waiting_, &self);
   return is_over;
 }

@@ -266,6 +266,7 @@ class ClientLink : public std::enable_shared_from_this<ClientLink> {
   void note_position(Command::Other* other) const;
   // False: there was no room until `deadline`, or the client is closed.
   bool room_by(Clock::time_point deadline, const std::function<bool()>& has_room);
+  // A suspension of the process beyond `deadline` extends the wait, by a second at most.
   // Returns the last result of `over`, which is called under mutex_, or true once is_cut_off(). Requires: `lock` holds mutex_.
   bool wait_until(std::unique_lock<std::mutex>& lock, Clock::time_point deadline,
                   const std::function<bool()>& over);

@@ -30,7 +30,7 @@ void InprocClient::pause_publisher(const Origin& publisher) {
   Endpoint* const source = publisher.cid != 0 && publisher.reactor == reactor_.index()
                                ? reactor_.find(publisher)
                                : nullptr;
-  // A client with `on_error` survives an overflow, so other clients need not wait for it.
+  // A program with `on_error` handles dropped messages, so other clients need not wait for it.
   if (source != nullptr && !source->pauses().any() && !link_->has_on_error())
     has_unpaused_publisher_ = true;
   if (backlog_.is_full() || has_unpaused_publisher_) list_as_full();

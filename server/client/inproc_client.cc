@@ -416,7 +416,10 @@ size_t InprocClient::run_callbacks(size_t budget) {
     awaiting_priority_.resume_all(reactor_, priority_inbox_of(origin()));
   if (!paused_.empty() && inbox_.consumer_backlog() <= pause_limit())
     paused_.resume_all(reactor_, origin());
-  if (inbox_.empty()) inbox_.has_push_consumer = false;
+  if (inbox_.empty()) {
+    inbox_.has_push_consumer = false;
+    stderr_.end_burst(Errc::slow_consumer);
+  }
   for (ClientInbox* const inbox : {&priority_inbox_, &inbox_})
     if (inbox->history_bytes == 0 && std::exchange(inbox->is_history_paused, false))
       served().notify_room();

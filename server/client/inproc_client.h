@@ -180,7 +180,7 @@ class InprocClient final : public Endpoint, public ClientHome {
   bool has_notices() const { return !errors_.empty() || !completions_.empty(); }
   void run_notices();
   void run_completion(uint64_t number);
-  // Passes an error to status() and on_error.
+  // Passes an error to status(), and to on_error or stderr.
   void queue_error(const Error& error);
   void report_close();
   // Reads the clock after a callback, and warns if that has blocked. `subject` may be empty.

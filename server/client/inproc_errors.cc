@@ -46,6 +46,8 @@ void InprocClient::report_error(std::string_view text) {
 
 void InprocClient::queue_error(const Error& error) {
   link_->set_last_error(error);
+  if (!link_->has_on_error() && link_->is_of_program && !broker_.options.log)
+    stderr_.write(error, reactor_.now_ns());
   // After end() has begun, the client must not become due again.
   if (!link_->has_on_error() || link_->closed()) return;
   if (errors_.size() == kMaxQueuedErrors) errors_.pop_back();
@@ -57,6 +59,7 @@ void InprocClient::report_close() {
   if (link_->closed() || reason_ == proto::CloseReason::server_shutdown) return;
   const std::string text =
       "the server has closed this client: " + std::string(proto::reason_text(reason_));
+  stderr_ = {};                                              // this error belongs to no burst
   if (reason_ == proto::CloseReason::slow_consumer_pending)  // close_slow_consumer() has logged it
     return queue_error({Errc::slow_consumer, 0, "Client", text + "; " + kSlowClientRemedy});
   if (link_->is_of_program) report_failure({Errc::closed, 0, "Client", text});
@@ -104,7 +107,8 @@ void InprocClient::warn_of_blocking(CallbackSlice::Timed timed, std::string_view
 
 bool InprocClient::may_drop(const SubscriptionState& state, std::string_view subject) const {
   if (state.own.sync_queue != nullptr) return true;
-  if (!link_->has_on_error()) return false;
+  // The server's own clients rely on having no gaps.
+  if (!link_->is_of_program && !link_->has_on_error()) return false;
   const SlowConsumerRule* const rule = find_rule(link_->identity().options.slow_consumer, subject);
   return rule == nullptr || rule->action != SlowConsumer::disconnect;
 }

@@ -35,8 +35,9 @@ TEST_CASE("slow callbacks make a slow consumer, which is logged, and others get 
   const Counter slow(host, "a", 2ms), quick(host, "a");
   const auto sockets = flood(host, host.server->client_port());
   CHECK(quick.gets(host, kFlood));
-  CHECK(slow.client->closed());
-  CHECK(errors.count("its callbacks are too slow") == 1);
+  CHECK_FALSE(slow.client->closed());
+  CHECK(slow.client->status().dropped > 0);
+  CHECK(errors.count("callbacks are too slow, so messages are dropped") > 0);
 }
 
 TEST_CASE("with no_fast_producer_stall a burst is dropped, and the client stays") {

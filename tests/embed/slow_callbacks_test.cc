@@ -217,7 +217,8 @@ TEST_CASE("a disconnect rule closes a client with on_error, and the errors name 
   CHECK(program.client->status().dropped == 0);
   CHECK(program.errors.count("subscribe_sync()") == 1);
   CHECK(program.log.count("subscribe_sync()") == 1);
-  CHECK(program.client->publish("a", "").error().text.find("on_error") != std::string::npos);
+  CHECK(program.client->publish("a", "").error().text.find("`disconnect` rule") !=
+        std::string::npos);
 }
 
 TEST_CASE("a consumer or watch that fails without on_end reports to on_error") {

@@ -414,7 +414,11 @@ void overwhelm(World& world, Client& subscriber, Client& publisher) {
   world.settle();
 }
 
-TEST_CASE("a subscriber beyond max_pending is closed as a slow consumer") {
+std::unique_ptr<Client> with_disconnect_rule(World& world) {
+  return world.client({.slow_consumer = {{"a", SlowConsumer::disconnect}}});
+}
+
+TEST_CASE("a subscriber with a disconnect rule is closed beyond max_pending") {
   Options options = local_options();
   options.max_pending = 64 * 1024;
   options.max_payload = 60 * 1024;
@@ -422,7 +426,7 @@ TEST_CASE("a subscriber beyond max_pending is closed as a slow consumer") {
   options.log = [&](LogLevel, std::string_view line) { logged += std::string(line) + "\n"; };
   World world(options);
   auto publisher = world.client();
-  auto subscriber = world.client();
+  auto subscriber = with_disconnect_rule(world);
   Seen seen;
   Subscription sub = subscribed(*subscriber, "a", seen.callback());
   REQUIRE(publisher->publish("a", std::string(40'000, 'x')).ok());
@@ -703,7 +707,7 @@ TEST_CASE("the log callback may not call a client, and is told so") {
       said = code_of(caller->publish("b", "x"));
   };
   World world(options);
-  auto subscriber = world.client();
+  auto subscriber = with_disconnect_rule(world);
   caller = world.client();
   overwhelm(world, *subscriber, *caller);
   CHECK(said == Errc::invalid_argument);

@@ -20,6 +20,7 @@
 
 #include "pipit_config.h"
 #include "tests/server/embedded.h"
+#include "tests/support/printed.h"
 #include "tests/support/temp_dir.h"
 
 namespace server_life_test {
@@ -45,35 +46,6 @@ size_t entries(const char* folder) {
 }
 size_t open_descriptors() { return entries("/proc/self/fd"); }
 size_t threads() { return entries("/proc/self/task"); }
-
-// What the process printed while this lives.
-class Printed {
- public:
-  Printed() {
-    std::fflush(nullptr);
-    const std::filesystem::path file = dir_.write("printed", "");
-    const int fd = ::open(file.c_str(), O_WRONLY | O_CLOEXEC);
-    for (const int standard : {STDOUT_FILENO, STDERR_FILENO}) {
-      saved_.push_back(::dup(standard));
-      ::dup2(fd, standard);
-    }
-    ::close(fd);
-  }
-  std::string end() {
-    std::fflush(nullptr);
-    for (size_t i = 0; i < saved_.size(); ++i) {
-      ::dup2(saved_[i], i == 0 ? STDOUT_FILENO : STDERR_FILENO);
-      ::close(saved_[i]);
-    }
-    saved_.clear();
-    std::ifstream in(dir_.path() / "printed");
-    return {std::istreambuf_iterator<char>(in), {}};
-  }
-
- private:
-  TempDir dir_;
-  std::vector<int> saved_;
-};
 
 }  // namespace
 

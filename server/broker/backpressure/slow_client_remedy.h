@@ -4,7 +4,7 @@
 namespace pipit {
 
 inline constexpr const char* kSlowClientRemedy =
-    "to stay connected, read with subscribe_sync() on another thread, or set "
-    "ClientOptions::on_error and no `disconnect` rule, which drops the excess messages";
+    "to stay connected, read with subscribe_sync() on another thread, or set no "
+    "`disconnect` rule and a sufficient memory_limit";
 
 }  // namespace pipit

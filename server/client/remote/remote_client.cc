@@ -204,6 +204,7 @@ void RemoteClient::on_attempt_failed(Error error) {
   const bool may_pass = !was_reached(*first_error_) || first_error_->code == Errc::exhausted;
   if (pause_ns && options_.retry_on_failed_connect && may_pass) {
     shared_.set_status(status_);
+    write_outage("retrying the first connection");
     hand_over();
     return go_on(pause_ns);
   }
@@ -219,7 +220,10 @@ void RemoteClient::on_lost(const Error& error) {
     status_.last_error = error;
     status_.state = ClientState::reconnecting;
     const std::optional<int64_t> pause_ns = pool_.on_lost(now_ns_ - connected_ns_);
-    if (pause_ns) report_status();
+    if (pause_ns) {
+      write_outage("reconnecting");
+      report_status();
+    }
     go_on(pause_ns);
     link_->made_room();
   }
@@ -230,6 +234,7 @@ void RemoteClient::on_lost(const Error& error) {
 void RemoteClient::go_on(std::optional<int64_t> pause_ns) {
   if (pause_ns) return reconnector_.dial_after(*pause_ns, pool_.current());
   status_.state = ClientState::closed;
+  write_outage("closed permanently");
   report_status();
   link_->end(proto::CloseReason::read_error);
 }
@@ -251,6 +256,18 @@ void RemoteClient::report_error(const Error& error) {
   status_.last_error = error;
   shared_.set_status(status_);
   if (options_.on_error) reports_.emplace_back([this, error] { options_.on_error(error); });
+}
+
+void RemoteClient::report_failure(const Error& error) {
+  if (!options_.on_error) stderr_.write(error, now_ns_);
+  report_error(error);
+}
+
+void RemoteClient::write_outage(const char* what) {
+  if (options_.on_error) return;
+  stderr_ = {};
+  stderr_.write({Errc::closed, 0, "Client", std::string(what) + ": " + status_.last_error.text},
+                now_ns_);
 }
 
 void RemoteClient::run_reports() {

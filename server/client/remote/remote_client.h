@@ -59,7 +59,7 @@ class RemoteClient final : public ClientHome, private ServerConnection::Events {
   void send_now() override;
   void send_after_slice() override { has_batched_acks_ = true; }
   uint64_t bulk_bytes() override;
-  void report_failure(const Error& error) override { report_error(error); }
+  void report_failure(const Error& error) override;
 
  private:
   struct Subscribed {
@@ -116,7 +116,10 @@ class RemoteClient final : public ClientHome, private ServerConnection::Events {
   // Lets connect() return the client.
   void hand_over();
   void report_status();
+  // Passes an error to status() and on_error.
   void report_error(const Error& error);
+  // Without on_error, writes status_.last_error to stderr, after the words `what`.
+  void write_outage(const char* what);
   void run_reports();
   void begin_close();
   // During close(), fails the connection if the server has read nothing for `timeout`.

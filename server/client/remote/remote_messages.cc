@@ -89,9 +89,10 @@ void RemoteClient::drop_message(const SubscriptionState& state, std::string_view
   if (state.own.takes_replies) drop_reply(subject);
   count_dropped_for(state);
   if (std::exchange(is_slow_, true)) return;
-  report_error({Errc::slow_consumer, 0, "Client::subscribe",
-                "messages for " + state.subject +
-                    " are dropped: the callback queue has reached max_pending"});
+  stderr_.end_burst(Errc::slow_consumer);
+  report_failure({Errc::slow_consumer, 0, "Client::subscribe",
+                  "messages for " + state.subject +
+                      " are dropped: the callback queue has reached max_pending"});
 }
 
 // It leaves half of the inbox free, so that the server still slows a publisher down before messages are dropped.
@@ -212,7 +213,7 @@ std::vector<std::shared_ptr<SubscriptionState>> RemoteClient::live_subscriptions
 }
 
 void RemoteClient::on_server_error(const Error& error) {
-  report_error(error);
+  report_failure(error);
   if (error.code != Errc::denied) return;
   std::string_view text = error.text;
   if (!text.starts_with(kPublishRefused)) return refuse_subscriptions(text);

@@ -98,7 +98,7 @@ std::optional<int64_t> ServerPool::on_failed(bool login_refused) {
   rotate();
   if (--left_ > 0) return 0;
   left_ = servers_.size();
-  if (++rounds_ >= options_.max_reconnects && options_.max_reconnects >= 0) return std::nullopt;
+  if (options_.max_reconnects >= 0 && ++rounds_ >= options_.max_reconnects) return std::nullopt;
   return next_pause_ns();
 }
 

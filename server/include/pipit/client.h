@@ -75,11 +75,12 @@ struct ClientOptions {
   std::vector<SlowConsumerRule> slow_consumer = {};
   // A callback of the client for errors that no call or completion callback can return: dropped messages,
   // a refused publish or subscription, a consumer or watch that fails without `on_end`, a job that throws,
-  // or the server closing this client, other than at a shutdown. The server's log shows them, too.
+  // or the server closing this client, other than at a shutdown. The server's log shows them, too. Without
+  // both, they go to stderr, once for each burst.
   //
-  // With it, a slow consumer stays connected. Beyond max_pending it drops plain messages, also those of
-  // queue groups, and reports Errc::slow_consumer once for each subscription and overload. Without it, or
-  // for a message that matches a SlowConsumer::disconnect rule, the server closes the client permanently.
+  // Beyond max_pending a slow consumer drops plain messages, also those of queue groups, and reports
+  // Errc::slow_consumer once for each subscription and overload. For a message that matches a
+  // SlowConsumer::disconnect rule, the server closes the client permanently instead.
   std::function<void(const Error&)> on_error = nullptr;
 };
 

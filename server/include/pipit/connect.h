@@ -2,7 +2,7 @@
 //
 //   auto client = pipit::connect("nats://a.example.com,nats://b.example.com");
 //
-// pipit/client.h applies, with these differences. Defaults are those of nats.go.
+// pipit/client.h applies, with these differences. Defaults are those of nats.go, except `max_reconnects`.
 //
 // Home.       Each client has one thread, its home, which serves the socket and runs the callbacks. A
 //             second thread exists while it dials.
@@ -69,7 +69,7 @@ struct ConnectOptions {
   // True: if no server can be reached at first, connect() returns a client that is reconnecting.
   bool retry_on_failed_connect = false;
   // Reconnect attempts per server before the client closes. Negative: unlimited.
-  int max_reconnects = 60;
+  int max_reconnects = -1;
   // The first round has no pause. The pause before each further round doubles, from a sixteenth of
   // `reconnect_wait` to all of it, and a random part of `reconnect_jitter` is added.
   std::chrono::milliseconds reconnect_wait{2000};
@@ -89,7 +89,8 @@ struct ConnectOptions {
   // Callbacks of the client. `on_status`: the connection was lost or renewed, the server is in lame
   // duck mode, or the client has given up. Not for the connection that connect() returns, nor for close().
   std::function<void(const ClientStatus&)> on_status = nullptr;
-  // An error that the server has sent, a failed attempt to reconnect, or dropped messages.
+  // An error that the server has sent, a failed attempt to reconnect, or dropped messages. Without it,
+  // errors go to stderr, once for each outage or burst.
   std::function<void(const Error&)> on_error = nullptr;
 
   // Called for each connection, when the server has answered. Its result replaces `user`, `password`,

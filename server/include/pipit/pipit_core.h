@@ -194,8 +194,8 @@ PIPIT_API int pipit_config_check(pipit_str config, pipit_error* err);
 
 /* Opens a server and its ports, but accepts no connections yet. Pass PIPIT_ABI as `abi`. `config`
  * is the text of a nats-server configuration, or empty. Settings for files of the process
- * (pid_file, log_file, ports_file_dir) are ignored. `hooks` may be null. For streams without a
- * disk, write `jetstream { store_dir: ":memory:" }`. */
+ * (pid_file, log_file, ports_file_dir) are ignored. `hooks` may be null. JetStream needs a
+ * `store_dir`; for streams without a disk, write `jetstream { store_dir: ":memory:" }`. */
 PIPIT_API int pipit_server_open(uint32_t abi, pipit_str config, const pipit_hooks* hooks,
                                 pipit_server** out, pipit_error* err);
 /* Does the same for a program that decides about logins. `login` is copied. */
@@ -332,7 +332,7 @@ PIPIT_API int pipit_connect_then(pipit_server* server, pipit_str account,
                                  const pipit_client_options* options, pipit_on_client on_done,
                                  void* ctx, pipit_release release, pipit_error* err);
 
-/* ClientOptions::on_error. A client with this callback survives an overload by dropping messages. */
+/* ClientOptions::on_error. Without it and a log, these errors go to stderr. */
 typedef struct {
   pipit_on_error on_error;
   void* ctx;
@@ -375,7 +375,7 @@ typedef struct {
   int64_t timeout_ms;
   int no_randomize, ignore_discovered_servers, retry_on_failed_connect;
   int no_reconnect;
-  int max_reconnects; /* negative: for ever */
+  int max_reconnects; /* 0 or negative: unlimited */
   int64_t reconnect_wait_ms;
   int64_t reconnect_jitter_ms; /* also for TLS; negative: none */
   int64_t reconnect_buffer;    /* bytes; negative: nothing is kept */

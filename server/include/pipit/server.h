@@ -10,9 +10,10 @@
 // Callbacks. They run on a reactor, and must not block or throw. They may call stop(). They must not
 //            destroy the Server. Exception: the `done` callback of stop() on a libuv loop may. Destroying
 //            another server waits for its callbacks, so two callbacks must not destroy each other's servers.
-// Process.   Pipit installs no signal handlers, writes nothing to stdout or stderr, and changes neither
-//            locale, environment nor working directory. Several servers in one process are independent of
-//            each other. Writing to a closed socket raises no SIGPIPE. Pipit's threads receive no signals.
+// Process.   Pipit installs no signal handlers, and changes neither locale, environment nor working
+//            directory. It writes to stderr only client errors that reach no `on_error` or log.
+//            Several servers in one process are independent of each other. Writing to a closed socket
+//            raises no SIGPIPE. Pipit's threads receive no signals.
 //            Exception: the threads of JetStream::work() take the signal mask of the thread that called it,
 //            so that the processes which jobs start can be ended. If one of the descriptors 0 to 2 is
 //            closed, Pipit opens the null device there. Servers and clients may be global objects.
