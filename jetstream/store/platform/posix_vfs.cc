@@ -62,7 +62,7 @@ auto uninterrupted(Call call) {
 }
 
 int open_at(int directory, const char* name, int flags) {
-  const int fd = ::openat(directory, name, flags, 0640);
+  const int fd = ::openat(directory, name, flags, 0600);
 #if defined(PIPIT_HAS_TSAN) && defined(__linux__)
   // ThreadSanitizer sees neither openat() nor the raw system call by which libuv closes files. Unless it forgets the
   // earlier uses of this number, it reports a race with the thread that had the number before.
@@ -171,7 +171,7 @@ void give_to_owner_of(int directory, int made) {
 }
 
 Result<void> make_directory(const std::string& path) {
-  if (::mkdir(path.c_str(), 0750) != 0) {
+  if (::mkdir(path.c_str(), 0700) != 0) {
     if (errno == EEXIST) return {};
     return os_error("mkdir", path);
   }

@@ -79,7 +79,7 @@ class DirectoryResolver final : public Resolver {
   Result<void> store(const std::string& account, const std::string& token) override {
     PIPIT_TRY(make_room(account));
     const auto written =
-        net::replace_file(fs::path(path_of(account)).string(), token, 0640, net::Sync::yes);
+        net::replace_file(fs::path(path_of(account)).string(), token, 0600, net::Sync::yes);
     if (written) return {};
     return Error{Errc::io, written.error().sys_errno, written.error().where,
                  "the JWT of an account cannot be written"};
@@ -135,7 +135,10 @@ Result<std::unique_ptr<Resolver>> make_resolver(const ResolverOptions& options) 
     return std::unique_ptr<Resolver>(std::make_unique<UrlResolver>(options));
   if (!has_directory(options)) return std::unique_ptr<Resolver>(std::make_unique<MemoryResolver>());
   std::error_code fault;
-  fs::create_directories(system_path(options.dir), fault);
+  if (fs::create_directories(system_path(options.dir), fault)) {
+    std::error_code ignored;  // some file systems have no permissions
+    fs::permissions(system_path(options.dir), fs::perms::owner_all, ignored);
+  }
   const auto usable = net::check_folder_access(options.dir);
   if (fault || !usable)
     return Error{Errc::io, fault ? fault.value() : usable.error().sys_errno, "jwt::make_resolver",
