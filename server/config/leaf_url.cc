@@ -102,7 +102,7 @@ std::optional<LeafUrl> parse_leaf_url(std::string_view text, int port) {
     if (url.websocket) url.port = url.secure ? 443 : 80;
   }
   // Part of an unescaped secret would be read as the host, which is looked up and shown in errors.
-  if (!url.websocket && text.find('@', text.find_first_of("/?#")) != text.npos) return std::nullopt;
+  if (text.find('@', text.find_first_of("/?#")) != text.npos) return std::nullopt;
   text = text.substr(0, text.find('#'));
   if (const size_t mark = text.find('?'); mark != text.npos) {
     url.query = text.substr(mark);

@@ -73,6 +73,8 @@ def test_credentials_in_a_url() -> None:
 def test_a_secret_does_not_become_a_host() -> None:
     remote = 'leafnodes {{ remotes: [ {{ url: "{}", proxy {{ url: "{}" }} }} ] }}'
     check_error(remote.format(f"nats://{SECRET}/x@127.0.0.1", ""), "percent-encode")
+    for url in (f"ws://{SECRET}/x@127.0.0.1", f"wss://{SECRET}?x@127.0.0.1", f"ws://{SECRET}:12#x@127.0.0.1/path"):
+        check_error(remote.format(url, ""), "percent-encode")
     check_error(
         remote.format("ws://127.0.0.1", f"http://{SECRET}@127.0.0.1"), "credentials belong in username and password"
     )
