@@ -11,7 +11,7 @@ enum class PasswordForm : uint8_t {
   bcrypt,            // "$2a$", "$2b$", "$2x$" or "$2y$"; needs libcrypt
   mosquitto_sha512,  // "$6$salt$digest" in padded base64, unlike the "$6$" of crypt(3)
   mosquitto_pbkdf2,  // "$7$iterations$salt$digest"; needs a TLS library
-  unsupported_hash,  // looks like a hash of another program, and is compared as plain text
+  unsupported_hash,  // looks like a hash of another program, so the configuration is refused
 };
 
 // One check with this many iterations takes about a second.

@@ -37,6 +37,20 @@ std::string fault_of_rule(const std::string& pattern, bool with_queue) {
                                             : proto::quoted(pattern) + " is not a valid subject";
 }
 
+// Such a template stays literal text, so its rule matches nothing that it was meant for.
+std::string fault_of_templates(const std::string& pattern, bool with_claims) {
+  if (pattern.find("{{") == std::string::npos) return {};
+  std::vector<TemplatePart> parts;
+  if (std::string fault = split_template(pattern, parts); !fault.empty()) return fault;
+  for (const auto& [before, call] : parts)
+    if (!call.empty() && !(with_claims && call.starts_with("claim(")) &&
+        !ClientNames().values(call))
+      return proto::quoted(call) +
+             " is an unknown template: write {{name()}} or {{client_id()}}; only `openid` has "
+             "claims";
+  return {};
+}
+
 class AuthorizationReader : private LoginKeysReader {
  public:
   AuthorizationReader(ConfigOrigins& origins, ConfigFaults& faults)
@@ -47,9 +61,15 @@ class AuthorizationReader : private LoginKeysReader {
   // Either may be null.
   void account_users(const ConfigValue* given, const ConfigValue* defaults,
                      AccountOptions& account);
-  void permissions(const ConfigValue& v, Permissions& out);
+  // `with_claims`: the rules may be for the users of an OpenID provider.
+  void permissions(const ConfigValue& v, Permissions& out, bool with_claims = true);
 
  private:
+  struct EmptyList {
+    const std::vector<std::string>* list;
+    ConfigPosition at;
+  };
+
   Table table_of_users();
   Table table_of_permissions();
   // Appends the users to `out`, whose capacity is already reserved.
@@ -66,25 +86,32 @@ class AuthorizationReader : private LoginKeysReader {
   User* user_ = nullptr;  // that is being read
   const Table user_table_;
   Permissions* permissions_ = nullptr;
+  bool with_claims_ = false;
+  std::vector<EmptyList> empty_lists_;  // of `permissions_`
   const Table permissions_table_;
   std::vector<const User*> with_own_;  // users with their own permissions, sorted by address
 };
 
 void AuthorizationReader::block(const ConfigValue& v, Authorization& out, bool websocket) {
   if (!expect(v, Type::map)) return;
-  Table table = {{"user", text(out.user)},     {"username", text(out.user)},
-                 {"pass", text(out.password)}, {"password", text(out.password)},
-                 {"token", text(out.token)},   {"timeout", seconds(out.timeout_ns)}};
+  Table table = {{"user", credential(out.user)},     {"username", credential(out.user)},
+                 {"pass", credential(out.password)}, {"password", credential(out.password)},
+                 {"token", credential(out.token)},   {"timeout", seconds(out.timeout_ns)}};
   if (websocket) {
     walk(v, table, {}, "websocket authorization");
   } else {
     const size_t first = out.users.size();
     std::optional<Permissions> standard;
-    const auto defaults = [this, &standard](const ConfigValue& value) {
+    ConfigPosition standard_at;
+    const auto defaults = [this, &standard, &standard_at](const ConfigValue& value) {
+      standard_at = value.at;
       permissions(value, standard.emplace());
     };
     table["proxy_required"] = boolean(out.proxy_required);
-    table["users"] = [this, &out](const ConfigValue& value) { users(value, out.users); };
+    table["users"] = [this, &out](const ConfigValue& value) {
+      note(&out.users, value.at);  // also an empty list, unlike that of an account
+      users(value, out.users);
+    };
     table["openid"] = [](const ConfigValue&) {};  // read when the default permissions are known
     table["auth_callout"] = [this](const ConfigValue& value) {
       read_auth_callout(value, origins_, faults_);
@@ -94,9 +121,10 @@ void AuthorizationReader::block(const ConfigValue& v, Authorization& out, bool w
     walk(v, table, kAuthorizationNotBuilt, "authorization");
     read_openid(v, standard.value_or(Permissions()), out.openid, origins_, faults_);
     if (standard) complete(out.users, first, *standard);
-    if (standard && out.users.empty() && out.openid.empty() && out.required())
-      faults_.notices.push_back(
-          v.at.error("default permissions apply only to `users` and `openid`"));
+    if (standard && *standard != Permissions() && out.users.size() == first && out.openid.empty())
+      error(standard_at,
+            "these permissions would restrict nobody, because they apply only to `users` and "
+            "`openid` of this block; list the users there, or remove the permissions");
   }
   if (!out.token.empty() && (!out.user.empty() || !out.password.empty()))
     error(v.at, kTokenAndUser);
@@ -109,7 +137,7 @@ void AuthorizationReader::block(const ConfigValue& v, Authorization& out, bool w
 
 void AuthorizationReader::users(const ConfigValue& v, std::vector<User>& out) {
   if (!expect(v, Type::array)) return;
-  note(&out, v.at);
+  if (!v.items.empty()) note(&out, v.at);
   for (const ConfigValue& item : v.items)
     if (expect(item, Type::map)) user(item, out.emplace_back());
 }
@@ -138,17 +166,18 @@ ConfigReader::Table AuthorizationReader::table_of_users() {
       if (expect(value, Type::string)) set(user_->*field, value.text, value.at);
     };
   };
+  const auto password = [this](const ConfigValue& value) { credential(user_->password)(value); };
   const auto flag_of = [this](bool User::*field) {
     return [this, field](const ConfigValue& value) { boolean(user_->*field)(value); };
   };
   const auto own = [this](const ConfigValue& value) {
     if (with_own_.empty() || with_own_.back() != user_) with_own_.push_back(user_);
-    permissions(value, user_->permissions);
+    permissions(value, user_->permissions, false);
   };
   Table table = {{"user", text_of(&User::name)},
                  {"username", text_of(&User::name)},
-                 {"pass", text_of(&User::password)},
-                 {"password", text_of(&User::password)},
+                 {"pass", password},
+                 {"password", password},
                  {"nkey", text_of(&User::nkey)},
                  {"proxy_required", flag_of(&User::proxy_required)},
                  {"sender_header", flag_of(&User::sender_header)},
@@ -194,10 +223,21 @@ ConfigReader::Table AuthorizationReader::table_of_permissions() {
           {"publish_allow_responses", answers}};
 }
 
-void AuthorizationReader::permissions(const ConfigValue& v, Permissions& out) {
+void AuthorizationReader::permissions(const ConfigValue& v, Permissions& out, bool with_claims) {
   if (!expect(v, Type::map)) return;
   permissions_ = &out;
+  with_claims_ = with_claims;
+  empty_lists_.clear();
   walk(v, permissions_table_, {}, "permissions");
+  for (const auto& [list, at] : empty_lists_) {
+    if (list == &out.reply)
+      error(at, "an empty list would allow every reply subject; name one, such as \"_INBOX.>\"");
+    else if (list == &out.publish.allow ? out.publish.deny.empty() && out.max_responses == 0
+                                        : out.subscribe.deny.empty())
+      error(at,
+            "an empty list would allow every subject; to allow none, write { deny: [\">\"] } for "
+            "`publish` or `subscribe`");
+  }
 }
 
 // Accepts a subject, a list of subjects, or a map with `allow` and `deny`.
@@ -214,18 +254,14 @@ void AuthorizationReader::subjects(const ConfigValue& v, SubjectPermissions& out
 void AuthorizationReader::rules(const ConfigValue& v, std::vector<std::string>& out,
                                 bool with_queue, bool denies) {
   strings(v, out);
+  if (!denies && v.type == Type::array && v.items.empty()) empty_lists_.push_back({&out, v.at});
   for (const std::string& pattern : out) {
     if (const std::string text = topic_rule_warning(pattern, denies); !text.empty())
       faults_.notices.push_back(v.at.error(text));
     if (const std::string fault = fault_of_rule(pattern, with_queue); !fault.empty())
       error(v.at, fault);
-    std::vector<TemplatePart> parts;
-    split_template(pattern, parts);
-    for (const auto& [before, call] : parts)
-      if (!call.empty() && !call.starts_with("claim(") && !ClientNames().values(call))
-        faults_.notices.push_back(v.at.error(
-            proto::quoted(call) +
-            " is treated as literal text: the templates are {{name()}} and {{client_id()}}"));
+    if (const std::string fault = fault_of_templates(pattern, with_claims_); !fault.empty())
+      (denies ? faults_.errors : faults_.notices).push_back(v.at.error(fault));
   }
 }
 
@@ -276,9 +312,9 @@ AccountUsersReader account_users_reader(ConfigOrigins& origins, ConfigFaults& fa
   };
 }
 
-void read_permissions(const ConfigValue& v, Permissions& out, ConfigOrigins& origins,
-                      ConfigFaults& faults) {
-  AuthorizationReader(origins, faults).permissions(v, out);
+void read_permissions(const ConfigValue& v, Permissions& out, bool with_claims,
+                      ConfigOrigins& origins, ConfigFaults& faults) {
+  AuthorizationReader(origins, faults).permissions(v, out, with_claims);
 }
 
 void reserve_users(const ConfigValue& root, Options& options) {
@@ -343,6 +379,9 @@ void validate_authorization(const Options& options, ConfigFaults& faults) {
           "trusted operators or trusted keys configuration is required for JWT authentication via "
           "cookie " +
               proto::quoted(options.websocket.jwt_cookie));
+  if (!all.required() && options.on_login == nullptr && !options.operators.enabled())
+    if (const ConfigPosition* const list = at(all.users))
+      fault(list, "an empty list of users would admit everybody; add a user, or remove the key");
   validate_auth_callout(options, faults);
   if (!websocket.users.empty())
     fault(at(websocket.users), "set users in Options::authorization; they apply to all listeners");
@@ -364,6 +403,7 @@ void validate_authorization(const Options& options, ConfigFaults& faults) {
   if (!known(options.jetstream.account))
     fault(at(options.jetstream.account),
           "there is no account " + proto::quoted(options.jetstream.account));
+  bool has_unknown_template = false;  // reported once, because all users may share the rule
   for (const User& user : all.users) {
     if (!known(user.account))
       fault(at(user.name), "there is no account " + proto::quoted(user.account));
@@ -387,6 +427,12 @@ void validate_authorization(const Options& options, ConfigFaults& faults) {
       for (const std::string& pattern : *list)
         if (const std::string text = fault_of_rule(pattern, with_queue); !text.empty())
           fault(at(*list), text);
+    // The reader has seen neither a program's users, nor whether default permissions are for `openid`.
+    for (const std::vector<std::string>* const list : {&publish.deny, &subscribe.deny})
+      for (const std::string& pattern : *list)
+        if (const std::string text = fault_of_templates(pattern, !all.openid.empty());
+            !text.empty() && !std::exchange(has_unknown_template, true))
+          fault(at(*list, user.name, user.nkey), text);
   }
 }
 

@@ -17,9 +17,9 @@ void read_websocket_authorization(const ConfigValue& v, Authorization& out, Conf
 using AccountUsersReader = std::function<void(const ConfigValue* users, const ConfigValue* defaults,
                                               AccountOptions& account)>;
 AccountUsersReader account_users_reader(ConfigOrigins& origins, ConfigFaults& faults);
-// Reads the `permissions` of a user or of another login method.
-void read_permissions(const ConfigValue& v, Permissions& out, ConfigOrigins& origins,
-                      ConfigFaults& faults);
+// Reads the `permissions` of a user or of another login method. `with_claims`: they may contain {{claim(NAME)}}.
+void read_permissions(const ConfigValue& v, Permissions& out, bool with_claims,
+                      ConfigOrigins& origins, ConfigFaults& faults);
 // Reserves space for every user in the file, so that field addresses stay stable during parsing.
 void reserve_users(const ConfigValue& root, Options& options);
 // If only the system account has users and no other authentication is configured, lets other

@@ -28,7 +28,8 @@ namespace {
 
 // It does not repeat the URL, which may contain a secret.
 constexpr const char* kInvalidUrl =
-    "could not parse a url of leafnodes; percent-encode / ? # and % in a password or token";
+    "could not parse a url of leafnodes; percent-encode / ? # and % in a password or token, and @ "
+    "in a path";
 
 class LeafnodesReader : private ConfigReader {
  public:
@@ -74,14 +75,20 @@ class LeafnodesReader : private ConfigReader {
     LeafUser& one = single[0];
     Table table = table_of(one);
     ConfigPosition account_at;
+    const ConfigValue* restriction = nullptr;  // a password or list, which needs a user
+    table["pass"] = table["password"] = [&](const ConfigValue& value) {
+      restriction = &value;
+      credential(one.password)(value);
+    };
     table["account"] = [&](const ConfigValue& value) {
       account_at = value.at;
       text(one.account)(value);
     };
-    table["nkey"] = text(one.nkey);
+    table["nkey"] = credential(one.nkey);
     table["timeout"] = seconds(o_.login_timeout_ns);
-    table["users"] = [this](const ConfigValue& value) {
+    table["users"] = [this, &restriction](const ConfigValue& value) {
       if (!expect(value, Type::array)) return;
+      restriction = &value;
       make_room(o_.users, value.items.size());
       o_.users.resize(value.items.size());
       note(&o_.users, value.at);
@@ -91,6 +98,10 @@ class LeafnodesReader : private ConfigReader {
     };
     walk(v, table, {}, "authorization of leafnodes");
     if (one.name.empty() && one.nkey.empty()) {
+      if (o_.users.empty() && restriction != nullptr)
+        error(restriction->at,
+              "without a user, this block would not restrict leaf nodes; add one, or remove the "
+              "block");
       for (LeafUser& user : o_.users) user.proxy_required |= one.proxy_required;
       if (one.max_msgs_per_second != 0 || one.max_bytes_per_second != 0)
         error(v.at, "max_msgs_per_second and max_bytes_per_second belong to a user of leafnodes");
@@ -107,10 +118,10 @@ class LeafnodesReader : private ConfigReader {
     note(&o_.users, v.at);
   }
   Table table_of(LeafUser& user) {
-    return {{"user", text(user.name)},
-            {"username", text(user.name)},
-            {"pass", text(user.password)},
-            {"password", text(user.password)},
+    return {{"user", credential(user.name)},
+            {"username", credential(user.name)},
+            {"pass", credential(user.password)},
+            {"password", credential(user.password)},
             {"account", text(user.account)},
             {"proxy_required", boolean(user.proxy_required)},
             {"max_msgs_per_second", integer(user.max_msgs_per_second, 0, kNsPerSecond)},

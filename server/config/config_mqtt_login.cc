@@ -51,7 +51,8 @@ class MqttLoginReader : private ConfigReader {
 
  private:
   Handler permissions(Permissions& out) {
-    return [this, &out](const ConfigValue& v) { read_permissions(v, out, origins_, faults_); };
+    return
+        [this, &out](const ConfigValue& v) { read_permissions(v, out, false, origins_, faults_); };
   }
 
   void name(const ConfigValue& v) {

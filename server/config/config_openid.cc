@@ -41,7 +41,7 @@ void OpenIdReader::provider(const ConfigValue& v, OpenIdProvider& out) {
   out.permissions = standard_;
   const Handler permissions = [this, &out](const ConfigValue& value) {
     out.permissions = {};
-    read_permissions(value, out.permissions, origins_, faults_);
+    read_permissions(value, out.permissions, true, origins_, faults_);
   };
   const Table table = {
       {"issuer", text(out.issuer)},

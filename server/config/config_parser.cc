@@ -57,8 +57,9 @@ class ConfigText {
     return fail(wrapped ? "nothing may follow the closing '}'" : "unexpected '}'");
   }
 
-  // An environment variable's text is a value of its own.
+  // An environment variable's text is a value of its own. One that was read from a file often ends with a line break.
   bool lone_value(ConfigValue& out) {
+    text_ = text_.substr(0, text_.find_last_not_of(" \t\r\n") + 1);  // npos becomes 0
     skip_blanks();
     out.type = ConfigValue::Type::string;
     if (at_end()) return true;

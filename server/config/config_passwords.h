@@ -11,8 +11,7 @@ namespace pipit {
 // The fields of `options` that hold such a password or token, also the empty ones.
 std::vector<const std::string*> configured_passwords(const Options& options);
 
-// Reports the first hash of Mosquitto that no password can match as an error, and the first hash of an unsupported
-// kind as a notice.
+// Reports the first hash of Mosquitto that no password can match, or of an unsupported kind.
 void validate_passwords(const Options& options, ConfigFaults& faults);
 
 }  // namespace pipit

@@ -65,6 +65,17 @@ bool asks_for_nothing(const ConfigValue& v) {
   return v.entries.empty();
 }
 
+ConfigReader::Handler ConfigReader::credential(std::string& out) {
+  return [this, &out](const ConfigValue& v) {
+    if (!expect(v, Type::string)) return;
+    if (v.text.empty())
+      error(v.at,
+            "a user name, password or token cannot be empty; set a value or its variable, or "
+            "remove the key");
+    set(out, v.text, v.at);
+  };
+}
+
 ConfigReader::Handler ConfigReader::write_timeout(WriteTimeout& out) {
   return [this, &out](const ConfigValue& v) {
     if (!expect(v, Type::string)) return;

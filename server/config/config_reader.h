@@ -54,6 +54,8 @@ class ConfigReader {
       if (expect(v, Type::string)) set(out, v.text, v.at);
     };
   }
+  // A user name, password or token. An empty one, as from an unset variable, would turn its check off.
+  Handler credential(std::string& out);
   Handler boolean(bool& out) {
     return [this, &out](const ConfigValue& v) {
       if (expect(v, Type::boolean)) set(out, v.boolean, v.at);

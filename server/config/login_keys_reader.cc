@@ -9,6 +9,8 @@ namespace pipit {
 
 void LoginKeysReader::connection_types(const ConfigValue& v, std::vector<std::string>& out) {
   strings(v, out);
+  if (v.type == Type::array && v.items.empty())
+    error(v.at, "an empty list would allow every connection type; name one, or remove the key");
   for (std::string& name : out) {
     std::ranges::transform(name, name.begin(), [](char c) {
       return c >= 'a' && c <= 'z' ? static_cast<char>(c - 32) : c;

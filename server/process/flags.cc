@@ -140,6 +140,9 @@ void judge_routes(Parsed& p) {
 // A token wins over a user, whichever the file or the command line names, as with nats-server.
 Handle credential(std::string Authorization::*field) {
   return [field](Parsed& p) {
+    if (p.value.empty())
+      return p.fail("flag -" + p.name +
+                    " cannot be empty; set a value or its variable, or omit the flag");
     p.apply([field, v = p.value](Options& o, ProcessOptions&) {
       Authorization& a = o.authorization;
       a.*field = v;

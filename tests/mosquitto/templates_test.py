@@ -107,8 +107,8 @@ def case_the_name_of_a_nats_connection_is_no_client_id():
 
 
 def case_a_misspelt_template_is_reported():
-    with Home(top=users('publish { deny: "{{clientid()}}" }', "lamp"), store=MEMORY) as home:
-        home.wait_log(r'"clientid\(\)" is treated as literal text')
+    with Home(top=users('publish: "{{clientid()}}"', "lamp"), store=MEMORY) as home:
+        home.wait_log(r'"clientid\(\)" is an unknown template')
 
 
 def case_wills_follow_the_templates():

@@ -116,7 +116,7 @@ CONTEXTS = {
     "authorization": [Context()],
     "users": [Context("", {"user": "a"})],
     "permissions": [Context("authorization { users: [{ user: a }], default_permissions { ... } }")],
-    "allow_responses": [Context()],
+    "allow_responses": [Context("authorization { users: [{ user: a }], default_permissions { allow_responses { ... } } }")],
     "openid": [Context("", {"issuer": "i", "audience": "a", "secret": "s" * 32}),
                Context("", {"issuer": "i", "audience": "a", "keys_url": '"http://127.0.0.1:1"'}, "keys_")],
     "auth_callout": [Context("authorization { user: a, auth_callout { ... } }", {"issuer": SYSTEM.public, "auth_users": "[a]"})],

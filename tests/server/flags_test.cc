@@ -126,7 +126,7 @@ TEST_CASE("a token wins over a user, wherever each is said") {
   CHECK(who({"--user", "joe", "--pass", "pw"}, {.token = "t"}) == "//t");
   CHECK(who({"--auth", "t", "--user", "joe"}, {}) == "//t");
   CHECK(who({"--user", "joe", "--pass", "pw", "--auth", "t"}, {}) == "//t");
-  CHECK(who({"--auth", "", "--user", "ann"}, {.user = "joe", .password = "pw"}) == "ann/pw/");
+  CHECK(who({"--user", "ann"}, {.user = "joe", .password = "pw"}) == "ann/pw/");
 }
 
 TEST_CASE("configuration file, test and signal are for the program itself") {

@@ -131,6 +131,7 @@ foreach name, kind : {
     'limits for a public page': ['web_guard_test.py', 'genuine'],
     'config keys': ['config_keys_test.py', 'process'],
     'config secrets': ['config_secrets_test.py', 'process'],
+    'written restrictions': ['restrictions_test.py', 'process'],
     'refusal advice': ['refusal_advice_test.py', 'process'],
     'large values': ['large_values_test.py', 'process'],
     'slow consumers': ['slow_consumer_test.py', 'process'],

@@ -83,8 +83,8 @@ TEST_CASE("the passwords of all blocks are validated") {
       *field = password;
       validate_passwords(options, faults);
     }
-    CHECK(faults.errors.size() == 1);
-    CHECK(faults.notices.size() == 1);
+    CHECK(faults.errors.size() == 2);
+    CHECK(faults.notices.empty());
   }
 }
 

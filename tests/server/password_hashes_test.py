@@ -82,10 +82,10 @@ def test_reload_checks_the_password_against_the_new_hash():
         check(client.line() in (REFUSED, None))
 
 
-def test_unsupported_hash_is_warned_of():
+def test_unsupported_hash_is_refused():
     with ServerProcess(PIPIT, config=config("$argon2id$v=19$canary")) as server:
-        server.ready().wait_log(r"\[WRN\] .*server.conf:1:\d+: .* counts as plain text \(and 1 more\)")
-        check("canary" not in server.stop()[1])
+        code, log = server.end()
+        check(code == 1 and "server.conf:1:" in log and "unsupported kind" in log and "canary" not in log, log)
 
 
 def test_too_many_iterations_are_refused():
