@@ -18,6 +18,7 @@
 
 namespace pipit::net {
 
+struct HttpHead;
 struct WsUpgrade;
 
 class StreamHandler {
@@ -38,6 +39,8 @@ class StreamHandler {
   // Called when a WebSocket's request has passed the checks of WsHandshakeRules, before it is answered. Return
   // false to refuse it with HTTP 429.
   virtual bool admits(const WsUpgrade&) { return true; }
+  // Called after admits() if the request asks for a WebSocket. Return false to refuse it with HTTP 403.
+  virtual bool admits_page(const HttpHead&) { return true; }
 };
 
 class ByteStream {

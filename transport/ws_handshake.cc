@@ -130,12 +130,6 @@ std::optional<int> negotiated_window(const HttpHead& head) {
   return std::nullopt;
 }
 
-// "*.example.org" matches all hosts below example.org, and not example.org itself.
-bool host_matches(std::string_view pattern, std::string_view host) {
-  if (pattern.size() <= 2 || !pattern.starts_with("*.")) return pattern == host;
-  return host.size() >= pattern.size() && host.ends_with(pattern.substr(1));
-}
-
 // Apps have schemes of their own, such as "capacitor" and "tauri". No page has an origin with one of the others here.
 bool is_scheme_of_pages(std::string_view scheme) {
   constexpr std::array<std::string_view, 7> kOthers = {"",    "file", "ftp", "nats",
@@ -178,6 +172,11 @@ void know_forwarded(const HttpHead& head, WsUpgrade& result) {
 }
 
 }  // namespace
+
+bool host_matches(std::string_view pattern, std::string_view host) {
+  if (pattern.size() <= 2 || !pattern.starts_with("*.")) return pattern == host;
+  return host.size() >= pattern.size() && host.ends_with(pattern.substr(1));
+}
 
 std::optional<std::string> origin_fault(const HttpHead& head, const WsHandshakeRules& rules) {
   if (!rules.same_origin && rules.allowed_origins.empty()) return std::nullopt;

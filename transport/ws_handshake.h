@@ -20,6 +20,8 @@ struct WsOrigin {
 // Reads "scheme://host[:port]" and an optional path; false if it is no origin. The scheme is http, https or that of an app.
 // The host may begin with "*.", which in `allowed_origins` stands for all its subdomains.
 bool parse_origin(std::string_view text, WsOrigin& origin);
+// "*.example.org" matches all hosts below example.org, and not example.org itself.
+bool host_matches(std::string_view pattern, std::string_view host);
 
 struct WsHandshakeRules {
   bool same_origin = false;

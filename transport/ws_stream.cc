@@ -149,6 +149,7 @@ void WsStream::Impl::read_head(size_t n) {
                      : ws_handshake(head, bytes.substr(size), *handshake_->settings.rules);
       if (http) upgrade.request = bytes;
       if (upgrade.accepted && !handler_->admits(upgrade)) upgrade = ws_refusal(429, "");
+      if (upgrade.accepted && !http && !handler_->admits_page(head)) upgrade = ws_refusal(403, "");
       break;
     case HttpParse::bad:
       return refuse(400, "malformed HTTP request");

@@ -268,6 +268,7 @@ void OptionsReader::top(ConfigValue& root) {
       {"http_base_path", text(o_.http_base_path)},
       {"monitor_page", boolean(o_.monitor_page)},
       {"monitor_hosts", [this](const ConfigValue& v) { strings(v, o_.monitor_hosts); }},
+      {"monitor_origins", [this](const ConfigValue& v) { strings(v, o_.monitor_origins); }},
       {"max_control_line", integer(o_.max_control_line, 0, kMaxInt)},
       {"max_connect_line", integer(o_.max_connect_line, 0, kMaxInt)},
       {"allowed_algorithms", algorithms},
@@ -503,6 +504,9 @@ void validate_core(const Options& options, PartSet parts, ConfigFaults& faults) 
   for (const std::string& origin : options.websocket.allowed_origins)
     if (const std::string text = fault_of_origin(origin); !text.empty())
       fault(at(options.websocket.allowed_origins), text);
+  for (const std::string& origin : options.monitor_origins)
+    if (const std::string text = fault_of_origin(origin); !text.empty() && origin != "*")
+      fault(at(options.monitor_origins), text);
   for (const auto& [name, value] : options.websocket.headers)
     if (const std::string text = fault_of_header(name, value); !text.empty())
       fault(at(options.websocket.headers), text);

@@ -443,7 +443,8 @@ inline constexpr auto kTableFor<Options> = all<Options>(
     refused("allowed_algorithms", &Options::allowed_algorithms),
     refused("default_js_domain", &Options::default_js_domain),
     refused("memory_limit", &Options::memory_limit), refused("bans_file", &Options::bans_file),
-    taken("write_timeout", &Options::write_timeout));
+    taken("write_timeout", &Options::write_timeout),
+    taken("monitor_origins", &Options::monitor_origins));
 
 template <>
 inline constexpr auto kTableFor<ProcessOptions> = all<ProcessOptions>(

@@ -17,6 +17,7 @@
 #include "server/ingress/handshake.h"
 #include "server/ingress/protected_mode.h"
 #include "server/ingress/remote_endpoint.h"
+#include "server/ingress/untrusted_page.h"
 #include "transport/http/head.h"
 #include "transport/loop.h"
 
@@ -233,7 +234,7 @@ void Admission::forget_login() {
   reactor().timers().cancel(*this);
 }
 
-void Admission::log_in_by_http(Credentials credentials, PeerInfo::Headers headers,
+void Admission::log_in_by_http(Credentials credentials, PeerInfo::Headers headers, PageTrust page,
                                int64_t issued_ns) {
   if (awaits_login_ && !armed()) await_login();
   if (limits_ != nullptr || issued_ns != 0) limits().presented_issued_ns = issued_ns;
@@ -247,13 +248,14 @@ void Admission::log_in_by_http(Credentials credentials, PeerInfo::Headers header
   details.lang = connect.lang = "http";
   details.version = connect.version = "1.1";
   details.edit_peer().headers = std::move(headers);
+  details.edit_peer().page = std::move(page);
   add_cookies(connect);
   log_in(std::move(connect));
 }
 
 void Admission::add_cookies(proto::Connect& connect) const {
   const PeerInfo* const info = client_.details().peer_info.get();
-  if (info == nullptr) return;
+  if (info == nullptr || info->page.is_foreign) return;
   const WebsocketOptions& names = settings().options.websocket;
   for (const auto& [cookie, field] :
        {std::pair(&names.jwt_cookie, &connect.jwt), std::pair(&names.user_cookie, &connect.user),
@@ -299,6 +301,9 @@ void Admission::log_in(proto::Connect&& connect, bool connected) {
   client_.edit_details().token = !request->connect.auth_token.empty();
   unnamed_ = request->unnamed();
   if (lacks_name()) return deny("no_auth_user does not apply to the monitoring port");
+  if (const PageTrust& page = client_.peer_info().page;
+      !prepare_page_login(settings(), page, *request))
+    return deny(fault_of_page_trust(page));
   if (rejects_blocked_address()) return;
   if (rejects_for_memory(reactor().memory().clients().await_login(
           client_, bytes_of_request(*request), [this] { return reserve_connection(); })))
@@ -396,6 +401,9 @@ void Admission::finish_login(const LoginRequest& request, AuthResult result) {
       (request.connect.password.empty() || !request.connect.nkey.empty()))
     return deny("the monitoring port accepts only users with a password");
   if (is_shut_out(result.grant.by_settings, result.grant.user)) return refuse_outsider();
+  if (const PageTrust& page = client_.peer_info().page;
+      !may_accept_page(settings(), page, request, result))
+    return deny(fault_of_page_trust(page));
   if (is_stopped_by_bans(request, result)) return;
   const bool renews = client_.accepted_;
   if (renews && (result.grant.identity != client_.details().identity ||
@@ -701,6 +709,8 @@ void Admission::check_login_again(const Settings& before) {
   const Login former = before.login(way, shown, certificate);
   if (!login.known) return turn_away(login.refusal);
   if (is_shut_out(true, login.user)) return turn_away(protection_text(now.options, way));
+  if (const PageTrust& page = client_.peer_info().page; !may_log_in_as(now, way, page, login))
+    return turn_away(fault_of_page_trust(page));
   if (login.key && !former.key) return turn_away("the client sent no signature");
   if (login.proxy_required && client_.peer_info().proxy.empty()) return turn_away(kProxyRequired);
   // The auth callout may have to be asked about the user that no_auth_user names now.

@@ -116,7 +116,8 @@ class Admission final : private net::Timer {
   // ---- For a connection that carries HTTP requests, which a proxy may share among its clients.
   // Like log_in(), for each request with other credentials. `issued_ns`: the Unix time of the token of POST /token that stands
   // for them; 0: the client has sent them itself.
-  void log_in_by_http(Credentials credentials, PeerInfo::Headers headers, int64_t issued_ns);
+  void log_in_by_http(Credentials credentials, PeerInfo::Headers headers, PageTrust page,
+                      int64_t issued_ns);
   // True if the login was refused by max_failed_logins_per_minute, whatever its credentials were.
   bool was_blocked() const { return was_blocked_; }
   // A request needs no login, so that of an earlier request ends. Until the next log_in_by_http(), the deadlines of HTTP

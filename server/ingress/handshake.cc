@@ -14,6 +14,7 @@
 #include "server/ingress/refused_origin.h"
 #include "server/ingress/remote_endpoint.h"
 #include "server/ingress/slow_devices.h"
+#include "server/ingress/untrusted_page.h"
 #include "transport/proxy_stream.h"
 
 namespace pipit {
@@ -216,6 +217,18 @@ bool Handshake::admits(const net::WsUpgrade& request) {
   log(LogLevel::warning,
       address_.count_limit(reactor_, is_full ? Limit::connections : Limit::logins));
   return false;
+}
+
+// Without authentication a client need not even send CONNECT, so the upgrade is the only place to refuse it.
+bool Handshake::admits_page(const net::HttpHead& head) {
+  const Settings& now = reactor_.settings();
+  PageTrust page = trust_of(now.options, head, rules_->tls);
+  if (!may_try_login(now, client_way_, page, true)) {
+    log(LogLevel::error, throttled_refusal(fault_of_page_trust(page), reactor_));
+    return false;
+  }
+  if (!page.is_trusted()) info().page = std::move(page);
+  return true;
 }
 
 // If the upgrade was rejected, on_end() follows.

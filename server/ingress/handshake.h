@@ -63,6 +63,7 @@ class Handshake final : public InternalEndpoint, private net::StreamHandler {
   void on_writable() override {}
   void on_end(int sys_errno, uint16_t code, std::string_view why) override;
   bool admits(const net::WsUpgrade& request) override;
+  bool admits_page(const net::HttpHead& head) override;
 
   // Endpoint
   void on_close() override;

@@ -11,6 +11,8 @@ class Reactor;
 // [that reactor] `fault`: of net::origin_fault(). Returns the line, which names the key to change. Empty: the server has had
 // such a line within the last second.
 std::string refused_origin_line(std::string_view fault, Reactor& reactor);
+// [that reactor] Returns `line` with the number of refusals that were not logged, or an empty string as above.
+std::string throttled_refusal(std::string line, Reactor& reactor);
 
 inline constexpr std::string_view kOriginNotAllowed = "origin not allowed: ";
 

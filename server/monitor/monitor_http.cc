@@ -25,6 +25,7 @@
 #include "server/monitor/standby_port.h"
 #include "server/monitor/status_sources.h"
 #include "transport/handover_stream.h"
+#include "transport/http/body.h"
 #include "transport/http/head.h"
 #include "transport/http/response_writer.h"
 #include "transport/platform/socket.h"
@@ -35,7 +36,7 @@ namespace pipit {
 namespace {
 
 constexpr size_t kMaxPeers = 256;                          // further ones wait in the kernel
-constexpr int64_t kRequestDeadlineNs = 10 * kNsPerSecond;  // for the whole head
+constexpr int64_t kRequestDeadlineNs = 10 * kNsPerSecond;  // for the whole request
 // How long a client may read nothing of its answer. The kernel reports room for more only after a
 // megabyte or so, which a slow line takes a minute to carry.
 constexpr int64_t kUnreadDeadlineNs = 60 * kNsPerSecond;
@@ -206,10 +207,13 @@ struct MonitorHttp::Impl {
       answer(response(503, kText, payer.refuse(more) + '\n', "", false));
     }
     std::span<std::byte> on_alloc() override {
+      if (!request_body_.complete()) return owner_.dropped_body;
       return {reinterpret_cast<std::byte*>(buffer_.data()) + filled_, buffer_.size() - filled_};
     }
     void on_read(size_t n) override {
       owner_.home().awake();
+      if (!request_body_.complete())
+        return drop_body({reinterpret_cast<const char*>(owner_.dropped_body.data()), n});
       const bool ends_line =
           std::string_view(buffer_).substr(filled_, n).find('\n') != buffer_.npos;
       filled_ += n;
@@ -217,18 +221,37 @@ struct MonitorHttp::Impl {
       if (!ends_line && filled_ > kFirstBuffer && filled_ < buffer_.size()) return;
       net::HttpHead head;
       size_t size = 0;
-      switch (net::parse_http_head({buffer_.data(), filled_}, head, size)) {
+      switch (parse_head(head, size)) {
         case net::HttpParse::need_more:
           return await_rest_of_head();
         case net::HttpParse::done:
           break;
         case net::HttpParse::bad:
-          stream_->pause_reading();
-          return answer(response(400, kText, "400 Bad Request", "", false));
+          return refuse_malformed();
         case net::HttpParse::too_large:
           stream_->pause_reading();
           return answer(response(431, kText, net::status_text(431), "", false));
       }
+      // Such a client does not send its body unless the server asks for it.
+      if (!head.has_token("Expect", "100-continue")) request_body_ = net::BodyDecoder(head);
+      drop_body(std::string_view(buffer_).substr(size, filled_ - size));
+    }
+    net::HttpParse parse_head(net::HttpHead& head, size_t& size) const {
+      return net::parse_http_head({buffer_.data(), filled_}, head, size, net::HttpBody::allowed,
+                                  net::HttpSyntax::lenient);
+    }
+    void refuse_malformed() {
+      stream_->pause_reading();
+      answer(response(400, kText, "400 Bad Request", "", false));
+    }
+    // Serves the request at the end of its body. A close with unread input would reset the connection, and lose the answer.
+    void drop_body(std::string_view bytes) {
+      request_body_.take(bytes, nullptr);
+      if (!request_body_.fault().empty()) return refuse_malformed();
+      if (!request_body_.complete()) return;
+      net::HttpHead head;
+      size_t size = 0;
+      parse_head(head, size);
       stream_->pause_reading();
       asked_ = true;
       head_only_ = head.method == "HEAD";
@@ -247,6 +270,7 @@ struct MonitorHttp::Impl {
     MemberTimer<Peer> timer_;
     WriteProgress progress_;
     std::string buffer_, out_;
+    net::BodyDecoder request_body_;
     Body body_;
     PageText::Place place_;
     size_t filled_ = 0, sent_ = 0;
@@ -258,6 +282,7 @@ struct MonitorHttp::Impl {
     uint64_t id;
     bool head_only;
     std::string_view type;  // static text
+    std::string cors;       // header lines
   };
 
   // A page that is being gathered. Requests that come meanwhile share the next answer, so that nobody gets figures that
@@ -360,7 +385,8 @@ struct MonitorHttp::Impl {
   ServePage serve_page;
   net::TcpListener listener;
   net::TlsScratch tls_scratch;
-  std::map<uint64_t, std::unique_ptr<Peer>> peers;  // oldest first
+  std::array<std::byte, kFirstBuffer> dropped_body{};  // peers read request bodies into it
+  std::map<uint64_t, std::unique_ptr<Peer>> peers;     // oldest first
   uint64_t last_id = 0;
   int64_t next_refusal_line_ns = 0;
   MemberTimer<Impl> room_timer{*this, &Impl::keep_room};
@@ -438,12 +464,15 @@ void MonitorHttp::Impl::serve(uint64_t id, const net::HttpHead& head) {
   const auto* const found = std::find_if(kPages.begin(), kPages.end(),
                                          [&](const auto& one) { return one.first == path; });
   const bool has_page = status.overview != nullptr && broker.settings()->options.monitor_page;
-  // The pages that nats-server has are open to every site, as they are there.
   const bool is_own =
       path == "/metrics" || (has_page && path == "/overviewz") || (path == "/" && shows_page(head));
-  if (is_own && is_from_other_site(broker.options, head))
-    return reply(id,
-                 response(403, kText, "requests from other sites are refused\n", "", head_only));
+  const std::shared_ptr<const Settings> now = broker.settings();
+  // A probe may use any name, and the WebSocket has a login.
+  if (path != "/healthz" && path != "/nats")
+    if (const std::string fault = fault_of_monitor_request(now->options, head, is_own);
+        !fault.empty())
+      return reply(
+          id, response(403, kText, fault + '\n', "X-Content-Type-Options: nosniff\r\n", head_only));
   if (has_page) {
     if (path == "/overviewz") return serve_overview(id, head);
     if (path == "/nats") return serve_socket(id, head);
@@ -462,17 +491,17 @@ void MonitorHttp::Impl::serve(uint64_t id, const net::HttpHead& head) {
   const MonitorQuery& query = *parsed;
   if (const std::string lack = lack_of_memory(broker, page, query); !lack.empty())
     return reply(id, response(503, kText, lack + '\n', "", head_only));
+  const std::string cors = is_own ? "" : monitor_cors_headers(now->options, head);
   if (page == MonitorPage::healthz) {
     const Health health = health_of(status, query);
-    return reply(id, response(health.status, "application/json", health.json,
-                              "Access-Control-Allow-Origin: *\r\n", head_only));
+    return reply(id, response(health.status, "application/json", health.json, cors, head_only));
   }
   const std::string_view type = page == MonitorPage::metrics ? kPrometheusText : "application/json";
   const auto [entry, is_first] = gatherings.try_emplace(
       std::string(path) + '?' + std::string(query_text), Gathering{page, query});
   std::vector<Reader>& next = entry->second.next_readers;
   if (next.size() >= 2 * kMaxPeers) forget_gone(next);
-  next.push_back({id, head_only, type});
+  next.push_back({id, head_only, type, cors});
   if (is_first) gather(entry);
 }
 
@@ -516,10 +545,8 @@ void MonitorHttp::Impl::on_gathered(const std::string& target, const Body& text)
   answers.add(bytes);
   // Counted until its last reader has ended.
   const Body body(text.get(), [this, text, bytes](PageText*) { answers.remove(bytes); });
-  const std::string_view open =
-      entry->second.page == MonitorPage::metrics ? "" : "Access-Control-Allow-Origin: *\r\n";
   for (const Reader& each : std::exchange(entry->second.readers, {}))
-    reply(each.id, closing_head(200, each.type, body->size(), open),
+    reply(each.id, closing_head(200, each.type, body->size(), each.cors),
           each.head_only ? nullptr : body);
   gather(entry);
 }
@@ -558,10 +585,6 @@ void MonitorHttp::Impl::answer_scrape_during_hang(const std::string& target,
 
 void MonitorHttp::Impl::serve_overview(uint64_t id, const net::HttpHead& head) {
   const bool head_only = head.method == "HEAD";
-  if (const std::string fault = fault_of_host_name(broker.settings()->options, head);
-      !fault.empty())
-    return reply(
-        id, response(403, kText, fault + '\n', "X-Content-Type-Options: nosniff\r\n", head_only));
   ++status.monitor_requests["/overviewz"];
   std::string error;
   const std::optional<OverviewQuery> query = parse_overview_query(head.query(), error);

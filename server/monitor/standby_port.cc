@@ -34,7 +34,8 @@ std::optional<net::HttpHead> await_request_head(int socket, std::string& buffer,
     filled += static_cast<size_t>(size);
     net::HttpHead head;
     size_t head_size = 0;
-    const net::HttpParse parsed = net::parse_http_head({buffer.data(), filled}, head, head_size);
+    const net::HttpParse parsed = net::parse_http_head(
+        {buffer.data(), filled}, head, head_size, net::HttpBody::allowed, net::HttpSyntax::lenient);
     if (parsed == net::HttpParse::done) return head;
     if (parsed != net::HttpParse::need_more) break;
   }
@@ -51,7 +52,8 @@ std::string standby_response(const Broker& broker, const net::HttpHead& head, co
     return respond(403, net::kPlainTextType, protection_text(broker.options, kPageClient) + '\n');
   if (head.path().ends_with("/healthz") && !hangs.has_stuck_reactor() && !broker.lame_duck)
     return respond(200, "application/json", R"({"status":"ok"})");
-  if (head.path().ends_with("/metrics") && !is_from_other_site(broker.options, head)) {
+  if (head.path().ends_with("/metrics") &&
+      fault_of_monitor_request(broker.settings()->options, head, true).empty()) {
     PageText page;
     write_hang_metrics(page, broker, hangs.reasons);
     return respond(200, kPrometheusText, page.text());

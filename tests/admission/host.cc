@@ -14,7 +14,7 @@
 //   adopt FD                        hands over an inherited socket of a NATS client
 //
 // With --on_login this program decides about logins, for the users in FILE. A password may be
-// followed by "@" and the Unix time in seconds at which the login expires.
+// followed by "@" and the Unix time in seconds at which the login expires. It may come in the cookie "password".
 #include <pipit/client.h>
 #include <pipit/server.h>
 
@@ -39,11 +39,13 @@ constexpr std::chrono::seconds kHostPatience(60);
 
 void decide_login(const std::vector<pipit::User>& users, const pipit::LoginAttempt& attempt,
                   const pipit::LoginAnswer& answer) {
-  const size_t at = attempt.password.find('@');
+  const std::string_view password =
+      attempt.password.empty() ? attempt.cookie("password") : attempt.password;
+  const size_t at = password.find('@');
   const int64_t expires_s =
-      at == std::string_view::npos ? 0 : std::stoll(std::string(attempt.password.substr(at + 1)));
+      at == std::string_view::npos ? 0 : std::stoll(std::string(password.substr(at + 1)));
   for (const pipit::User& user : users) {
-    if (user.name != attempt.user || user.password != attempt.password.substr(0, at)) continue;
+    if (user.name != attempt.user || user.password != password.substr(0, at)) continue;
     if (!answer.accept(user, expires_s * pipit::kNsPerSecond).ok()) answer.refuse("invalid user");
     return;
   }
@@ -59,6 +61,7 @@ pipit::Result<pipit::Options> read_host_options(const std::string& path, bool de
   options.log = [](pipit::LogLevel, std::string_view line) {
     (void)std::fprintf(stderr, "%.*s\n", static_cast<int>(line.size()), line.data());
   };
+  if (decides_logins) options.login_headers = {"Cookie"};
   if (decides_logins)
     options.on_login = [users = std::exchange(options.authorization.users, {})](
                            const pipit::LoginAttempt& attempt, const pipit::LoginAnswer& answer) {

@@ -2,6 +2,7 @@
 admission_host = executable('admission_host', 'host.cc', dependencies: [server, threads], override_options: light)
 if get_option('websocket') and get_option('mqtt').allowed() and tls_found and sodium.found() and libcrypt.found()
   foreach name, program : {'ports': admission_host, 'callout_facts': admission_host, 'mqtt_rules': admission_host,
+                           'origins': pipit, 'page_logins': admission_host,
                            'log_lines': pipit, 'listeners': pipit, 'server_messages': pipit,
                            'repeated_attempts': pipit}
     test('admission, ' + name.replace('_', ' '), python, args: [files(name + '_test.py'), program], env: python_env,

@@ -66,6 +66,8 @@ if node.found()
       env: interop_env + {'FLOE': examples['floe'].full_path()}, depends: [pipit, examples['floe']],
       suite: ['interop', 'jetstream', 'deep'], protocol: 'tap', timeout: 600)
   endif
+  test('interop other sites', node, args: ['--test-reporter=tap', files('other_sites.test.mjs')], env: interop_env,
+    depends: pipit, suite: 'interop', protocol: 'tap', timeout: 200)
   test('interop events', node, args: ['--test-reporter=tap', files('events.test.mjs')], env: interop_env, depends: pipit,
     suite: ['interop', 'jetstream'], protocol: 'tap', timeout: 200)
   test('interop page', node, args: ['--test-reporter=tap', files('page.test.mjs')],

@@ -46,7 +46,7 @@ const { shows, go, bePatient, look } = drivePage(chromium);
 
 test("a site that points its name at the broker gets no figures, and the page says why", async () => {
   await chromium.open(url.replace("127.0.0.1", "other.example"));
-  await shows("main", /add monitor_hosts: \["other\.example"\] to the configuration/);
+  await shows("body", /add monitor_hosts: \["other\.example"\] to the configuration/);
   const disguised = { "Sec-Fetch-Site": "same-origin", "Accept-Encoding": "", "X-Forwarded-Proto": "https", Range: "bytes=0-" };
   equal(await chromium.evaluate(`fetch("/overviewz", { headers: ${JSON.stringify(disguised)} }).then((answer) => answer.status)`), 403);
 });

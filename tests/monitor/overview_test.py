@@ -98,9 +98,9 @@ def requests_from_other_sites():
                 status, fields, _ = ask(server, path, Accept_Encoding="gzip", **headers)
                 equal((path, headers, status), (path, headers, 403 if headers in foreign else 200))
                 check("Access-Control-Allow-Origin" not in fields, path)
-        for path in ("/varz", "/healthz"):  # as with nats-server
+        for path, expected in (("/varz", 403), ("/healthz", 200)):
             status, fields, _ = ask(server, path, Origin="http://other.example")
-            equal((status, fields["Access-Control-Allow-Origin"]), (200, "*"))
+            equal((status, fields.get("Access-Control-Allow-Origin")), (expected, None))
         with socket.create_connection(("127.0.0.1", server.monitor_port()), timeout=PATIENCE_S) as without_host:
             without_host.sendall(b"GET /overviewz HTTP/1.0\r\nOrigin: http://other.example\r\n\r\n")
             check(b" 403 " in without_host.recv(100))
@@ -117,12 +117,13 @@ def names_that_other_sites_can_point_here():
               "127.0.0.1.other.example"]
     with start('monitor_hosts: ["Nats.example.com:8222", "*.example.org"]\n') as server:
         for host in listed + private + public:
-            equal((host, status(server, host, Accept_Encoding="gzip")), (host, 403 if host in public else 200))
+            equal((host, status(server, host, Accept_Encoding="gzip, deflate")), (host, 403 if host in public else 200))
         # Scripts may set these headers, so they prove no proxy.
         equal(status(server, public[0], X_Forwarded_Proto="https", X_Forwarded_For="192.0.2.1"), 403)
         equal(status(server, public[0], Sec_Fetch_Site="same-origin"), 200)  # by https, through a proxy
         for path in ("/", "/metrics", "/varz", "/healthz"):
-            equal((path, status(server, public[0], path, Accept_Encoding="gzip")), (path, 200))
+            equal((path, status(server, public[0], path, Accept_Encoding="gzip")), (path, 200))  # Prometheus
+            equal((path, status(server, public[0], path)), (path, 200 if path == "/healthz" else 403))
         with socket.create_connection(("127.0.0.1", server.monitor_port()), timeout=PATIENCE_S) as curl:
             curl.sendall(b"GET /overviewz HTTP/1.1\r\nHost: other.example\r\n\r\n")
             check(b" 200 " in curl.recv(100))

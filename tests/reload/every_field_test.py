@@ -212,7 +212,9 @@ rows(accepted, BASE, no_fast_producer_stall=True, lame_duck_duration=NEVER, slow
 rows(as_if_started, BASE, see.logged(r"\[DBG\]"), debug=True)
 rows(as_if_started, BASE, see.logged(r"\[TRC\]"), trace=True, trace_verbose=True)
 rows(as_if_started, {**BASE, "trace": True}, see.logged(r'"012\.\.\."'), max_traced_msg_len=3)
-rows(as_if_started, BASE, see.page, monitor_page=False, monitor_hosts=["nats.example.com"])
+rows(as_if_started, BASE, see.page, monitor_hosts=["nats.example.com"])
+rows(as_if_started, {**BASE, "monitor_hosts": "*"}, see.page, monitor_page=False)
+rows(as_if_started, BASE, see.varz_for_other_site, monitor_origins=["https://example.com"])
 
 # Logins.
 for at, base, login in (("", BASE, see.talk), ("websocket.", WEB, see.web_talk), ("mqtt.", MQTT, None)):

@@ -112,6 +112,12 @@ def page(server: ServerProcess) -> object:
         return browser.makefile("rb").readline()
 
 
+def varz_for_other_site(server: ServerProcess) -> object:
+    with socket.create_connection(("127.0.0.1", server.monitor_port()), PATIENCE_S) as browser:
+        browser.sendall(b"GET /varz HTTP/1.1\r\nHost: localhost\r\nOrigin: https://example.com\r\n\r\n")
+        return browser.makefile("rb").readline()
+
+
 def logged(pattern: str) -> Observer:
     """Whether the log has a match after a client has published."""
 

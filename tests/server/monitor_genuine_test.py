@@ -181,8 +181,7 @@ def same_headers(pair):
         (status, theirs, _), (ours_status, ours, _) = pair.get(path)
         equal(status, ours_status, path)
         equal(theirs["Content-Type"], ours["Content-Type"], path)
-        if not OLD:
-            equal(theirs.get("Access-Control-Allow-Origin"), ours.get("Access-Control-Allow-Origin"), path)
+        equal(None, ours.get("Access-Control-Allow-Origin"), path)  # nats-server lets every site read
 
 
 def same_varz_values(pair):

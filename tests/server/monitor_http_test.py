@@ -93,9 +93,16 @@ def pipelined_requests(server):
     check(answer.count("HTTP/1.1 200 OK") == 1 and "Connection: close" in answer, answer)
 
 
-def a_body_that_nobody_wants(server):
-    answer = ask(server, "POST /healthz HTTP/1.1\r\nContent-Length: 100000\r\n\r\n" + "x" * 1000)
-    check(status(answer) == "HTTP/1.1 400 Bad Request", answer)
+def requests_that_nats_server_accepts(server):
+    start, large = "GET /healthz HTTP/1.1\r\nHost: x\r\n", "x" * 200_000
+    for request in ("GET /healthz HTTP/1.0\n\n", "GET /healthz HTTP/1.1\nHost: x\r\n\n",
+                    "GET /subsz?subs=1&test=vögel HTTP/1.1\r\nHost: x\r\n\r\n",
+                    start + "Content-Length: 2\r\n\r\n{}", start + f"Content-Length: {len(large)}\r\n\r\n{large}",
+                    start + f"Transfer-Encoding: chunked\r\n\r\n{len(large):x}\r\n{large}\r\n0\r\n\r\n",
+                    start + "Content-Length: 2\r\nExpect: 100-continue\r\n\r\n"):
+        answer = ask(server, request)
+        check(status(answer) == "HTTP/1.1 200 OK" and answer.rstrip().endswith("}"), request[:80], answer)
+    check(status(ask(server, start + "Transfer-Encoding: chunked\r\n\r\nno size")) == "HTTP/1.1 400 Bad Request")
 
 
 def a_head_only(server):
@@ -268,7 +275,7 @@ CASES = [
     ("a head that is too large is refused", heads_that_are_too_large),
     ("what is no request is refused", what_is_no_request),
     ("of pipelined requests the first is answered", pipelined_requests),
-    ("a body is refused and not waited for", a_body_that_nobody_wants),
+    ("bare LF, UTF-8 and a body are accepted", requests_that_nats_server_accepts),
     ("HEAD gets no body", a_head_only),
     ("endpoints that are not supported say so", what_is_not_supported),
     ("paths with more slashes or dots than needed lead to the endpoint", paths_that_need_cleaning),

@@ -238,7 +238,7 @@ def test_a_page_that_guesses_is_refused_as_http():
 
 
 def test_same_origin_behind_a_proxy():
-    config = HEAD + """trusted_proxies: ["127.0.0.2"]
+    config = HEAD + """trusted_proxies: ["127.0.0.2"], monitor_hosts: example.org
         websocket { listen: "127.0.0.1:-1", no_tls: true, same_origin: true }"""
     with ServerProcess(PIPIT, config=config) as server:
         port = server.ready().port("websocket clients")

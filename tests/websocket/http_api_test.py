@@ -355,7 +355,7 @@ def cookies():
 
 def origins():
     own, other = "http://example.org", "http://elsewhere.org"
-    with started() as server, NatsClient(server.port()) as listener:
+    with started("monitor_hosts: example.org\n") as server, NatsClient(server.port()) as listener:
         listener.subscribe("a")
         listener.flush()
         web = Web(server)

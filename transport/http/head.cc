@@ -9,8 +9,6 @@ bool is_digit(char c) { return c >= '0' && c <= '9'; }
 bool is_alpha(char c) { return (c >= 'a' && c <= 'z') || (c >= 'A' && c <= 'Z'); }
 char lower(char c) { return c >= 'A' && c <= 'Z' ? static_cast<char>(c + 32) : c; }
 
-bool is_target_char(char c) { return c > 0x20 && c < 0x7f; }
-
 bool starts_ignoring_case(std::string_view text, std::string_view start) {
   return text.size() >= start.size() && equals_ignoring_case(text.substr(0, start.size()), start);
 }
@@ -25,7 +23,10 @@ std::string_view origin_form(std::string_view target) {
   return target;
 }
 
-bool parse_request_line(std::string_view line, HttpHead& head) {
+bool parse_request_line(std::string_view line, HttpHead& head, HttpSyntax syntax) {
+  const auto is_target_char = [syntax](unsigned char c) {
+    return c > 0x20 && (c < 0x7f || (c > 0x7f && syntax == HttpSyntax::lenient));
+  };
   size_t first = line.find(' ');
   if (first == std::string_view::npos) return false;
   size_t second = line.find(' ', first + 1);
@@ -132,8 +133,8 @@ bool HttpHead::has_token(std::string_view name, std::string_view token) const {
   return false;
 }
 
-HttpParse parse_http_head(std::string_view bytes, HttpHead& head, size_t& head_size,
-                          HttpBody body) {
+HttpParse parse_http_head(std::string_view bytes, HttpHead& head, size_t& head_size, HttpBody body,
+                          HttpSyntax syntax) {
   head.method = head.target = head.version = {};
   head.fields.clear();
   bool whole_limit = bytes.size() >= kMaxHttpHead;
@@ -148,10 +149,13 @@ HttpParse parse_http_head(std::string_view bytes, HttpHead& head, size_t& head_s
   // Lines are judged as they come, so that who does not speak HTTP is not waited for.
   for (size_t end; (end = bytes.find('\n', begin)) != std::string_view::npos; begin = end + 1) {
     if (one_too_many(bytes.substr(begin, end - begin))) return HttpParse::too_large;
-    if (end == begin || bytes[end - 1] != '\r') return HttpParse::bad;
-    std::string_view line = bytes.substr(begin, end - 1 - begin);
+    std::string_view line = bytes.substr(begin, end - begin);
+    if (line.ends_with('\r'))
+      line.remove_suffix(1);
+    else if (syntax == HttpSyntax::strict)
+      return HttpParse::bad;
     if (head.method.empty()) {
-      if (!parse_request_line(line, head)) return HttpParse::bad;
+      if (!parse_request_line(line, head, syntax)) return HttpParse::bad;
     } else if (line.empty()) {
       head_size = end + 1;
       return HttpParse::done;

@@ -33,6 +33,9 @@ struct HttpHead {
 enum class HttpParse : uint8_t { need_more, done, bad, too_large };
 // May the request have a body? If so, there is at most one Content-Length, and it is a number.
 enum class HttpBody : uint8_t { none, allowed };
+// `lenient` also accepts lines that end with a bare LF, and bytes above ASCII in the target, as Go's server does. It is safe
+// only where a connection carries one request, because a proxy may split requests differently.
+enum class HttpSyntax : uint8_t { strict, lenient };
 
 // Whether the name of a field may contain `c` (RFC 9110, 5.6.2).
 bool is_token_char(char c);
@@ -52,7 +55,7 @@ std::optional<std::string_view> cookie_in(std::string_view header, std::string_v
 // Looks for a whole head at the front of `bytes`; on done `head_size` is its length with the blank
 // line. need_more only while bytes.size() < kMaxHttpHead.
 HttpParse parse_http_head(std::string_view bytes, HttpHead& head, size_t& head_size,
-                          HttpBody body = HttpBody::none);
+                          HttpBody body = HttpBody::none, HttpSyntax syntax = HttpSyntax::strict);
 
 // Percent-decodes a query component ('+' is a blank). Nothing if malformed.
 std::optional<std::string> percent_decode(std::string_view text);

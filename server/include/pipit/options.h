@@ -274,7 +274,7 @@ struct Options {
   // For clients that speak NATS over TCP or WebSocket and are too slow. The rules of User and AccountOptions replace
   // these.
   std::vector<SlowConsumerRule> slow_consumer = {};
-  // Public DNS names by which browsers may see the monitoring page without https, such as
+  // Public DNS names by which browsers may reach the monitoring and WebSocket ports without TLS or credentials, such as
   // "nats.example.com", "*.example.com" or "*". Addresses and private names need no entry.
   std::vector<std::string> monitor_hosts = {};
   std::vector<ListenerOptions> listeners = {};  // in addition to the ports above
@@ -295,6 +295,8 @@ struct Options {
   // JetStream.
   std::string bans_file = {};
   WriteTimeout write_timeout = WriteTimeout::standard;  // of clients, at write_deadline_ns
+  // Other sites whose pages may read /varz and the other endpoints of nats-server, such as "https://dash.example.org". "*": all.
+  std::vector<std::string> monitor_origins = {};
 };
 
 // Reads the text of a nats-server configuration. Errc::invalid_config: the text of the error has

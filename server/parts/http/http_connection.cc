@@ -11,6 +11,7 @@
 #include "server/buffers/shared_text.h"
 #include "server/crypto/identity.h"
 #include "server/ingress/protected_mode.h"
+#include "server/ingress/untrusted_page.h"
 #include "server/parts/http/answer.h"
 #include "server/parts/http/event_texts.h"
 #include "server/parts/http/http_text.h"
@@ -206,8 +207,16 @@ Refusal HttpConnection::route(const net::HttpHead& head) {
     return {};
   }
   if (Refusal refusal = read_request(head, request_); refusal.status != 0) return refusal;
-  Refusal refusal = body_.check(request_, reactor_.settings().options.max_payload);
-  if (refusal.status == 0) refusal = login_.identify(head, rules_, request_, reactor_.now_ns());
+  const Settings& now = reactor_.settings();
+  const PageTrust page = trust_of(now.options, head, rules_.tls);
+  const bool has_credentials =
+      !request_.token.empty() ||
+      (!page.is_foreign && (head.field("Authorization") || head.field("Cookie")));
+  if (!may_try_login(now, way_, page, has_credentials))
+    return refuse_page(*this, fault_of_page_trust(page));
+  Refusal refusal = body_.check(request_, now.options.max_payload);
+  if (refusal.status == 0)
+    refusal = login_.identify(head, rules_, request_, page, reactor_.now_ns());
   if (refusal.status != 0) return refusal;
   if (request_.kind == Kind::publish || request_.kind == Kind::request) body_.keep(request_.gzip);
   step_ = login_.is_due() ? Step::login : Step::ready;
@@ -445,6 +454,9 @@ Refusal HttpConnection::serve_public(const net::HttpHead& head, bool asks_health
     say(LogLevel::error, why);
     return {403, std::move(why)};
   }
+  if (const std::string fault = fault_of_host_name(reactor_.settings().options, head, rules_.tls);
+      !fault.empty())
+    return refuse_page(*this, fault);
   download_ = std::make_unique<static_files::FileDownload>(reactor_, static_cast<Receiver&>(*this),
                                                            head, cors_, !keeps_alive_);
   step_ = Step::file;

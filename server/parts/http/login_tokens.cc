@@ -10,7 +10,7 @@ namespace pipit::http_api {
 size_t PresentedCredentials::size() const {
   constexpr size_t kEntryBytes = 384;  // with its key and a visitor's owner
   size_t size = kEntryBytes + sizeof(PresentedCredentials) + credentials.user.size() +
-                credentials.password.size() + credentials.token.size();
+                credentials.password.size() + credentials.token.size() + page.name.size();
   for (const auto& [name, value] : headers)
     size += 2 * sizeof(std::string) + name.size() + value.size();
   return size;

@@ -16,6 +16,7 @@
 #include <vector>
 
 #include "server/accounts/auth.h"
+#include "server/broker/peer_info.h"
 #include "server/buffers/memory/ledger.h"
 #include "transport/worker_pool.h"
 
@@ -25,6 +26,7 @@ namespace pipit::http_api {
 struct PresentedCredentials {
   Credentials credentials;
   std::vector<std::pair<std::string, std::string>> headers;  // as WsUpgrade::headers
+  PageTrust page = {};    // of the request that has presented them
   int64_t issued_ns = 0;  // when their token was issued, in Unix time, for logouts; 0: no token
 
   size_t size() const;  // the estimated memory of its entry in LoginTokens

@@ -175,7 +175,10 @@ bool is_api_path(std::string_view path) { return route_of(path) != nullptr; }
 // network access. A proxy may have terminated TLS.
 std::optional<std::string> fault_of_page(const net::HttpHead& head,
                                          const net::WsHandshakeRules& rules) {
-  if (rules.same_origin || !rules.allowed_origins.empty()) return net::origin_fault(head, rules);
+  const bool has_rules = rules.same_origin || !rules.allowed_origins.empty();
+  if (has_rules && !head.field("Origin") && head.field("Sec-Fetch-Site") == "cross-site")
+    return "a frame or link of another site";
+  if (has_rules) return net::origin_fault(head, rules);
   if (!head.field("Origin")) return std::nullopt;
   net::WsHandshakeRules own_pages;
   own_pages.same_origin = own_pages.proxied = true;
@@ -187,6 +190,12 @@ Refusal refuse_origin(const Endpoint& client, const std::string& fault) {
   const std::string line = refused_origin_line(fault, client.reactor());
   if (!line.empty()) client.say(LogLevel::error, line);
   return {403, std::string(kOriginNotAllowed) + fault};
+}
+
+Refusal refuse_page(const Endpoint& client, const std::string& fault) {
+  const std::string line = throttled_refusal(fault, client.reactor());
+  if (!line.empty()) client.say(LogLevel::error, line);
+  return {403, fault};
 }
 
 Refusal read_request(const net::HttpHead& head, Request& request) {

@@ -56,6 +56,8 @@ std::optional<std::string> fault_of_page(const net::HttpHead& head,
                                          const net::WsHandshakeRules& rules);
 // Logs `fault`, a result of fault_of_page(), and returns the HTTP error.
 Refusal refuse_origin(const Endpoint& client, const std::string& fault);
+// The same for an error of untrusted_page.h.
+Refusal refuse_page(const Endpoint& client, const std::string& fault);
 
 // Fills in `request`.
 Refusal read_request(const net::HttpHead& head, Request& request);

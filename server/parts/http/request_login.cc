@@ -20,6 +20,8 @@ std::array<uint8_t, 32> digest_of(const PresentedCredentials& shown) {
   add(shown.credentials.password);
   add(shown.credentials.token);
   add(std::to_string(shown.issued_ns));
+  add(shown.page.name);
+  add(shown.page.is_foreign ? "foreign" : "");
   for (const auto& [name, value] : shown.headers) {
     add(name);
     add(value);
@@ -30,7 +32,7 @@ std::array<uint8_t, 32> digest_of(const PresentedCredentials& shown) {
 }  // namespace
 
 Refusal RequestLogin::identify(const net::HttpHead& head, const net::WsHandshakeRules& rules,
-                               const Request& request, int64_t now_ns) {
+                               const Request& request, const PageTrust& page, int64_t now_ns) {
   net::WsUpgrade client = net::http_request(head, rules);
   if (!client.accepted) return {431, client.reason};
   if (client.forwarded_chain != forwarded_) {
@@ -39,7 +41,9 @@ Refusal RequestLogin::identify(const net::HttpHead& head, const net::WsHandshake
     if (admission_.address_is_full()) return {429, std::string(proto::err::kMaxAddressConnections)};
     forwarded_ = client.forwarded_chain;
   }
-  PresentedCredentials shown{credentials_of(head), std::move(client.headers)};
+  PresentedCredentials shown{credentials_of(head), std::move(client.headers), page};
+  // A foreign page cannot set this header without the preflight that it fails, so the browser or a proxy has added it.
+  if (page.is_foreign) shown.credentials = {};
   if (!request.token.empty()) {
     std::optional<PresentedCredentials> found = tokens_.use(request.token, now_ns);
     if (!found) return {401, "the token is not valid any more: POST /token returns a new one"};
@@ -57,7 +61,7 @@ void RequestLogin::log_in() {
   PresentedCredentials shown = *shown_;
   if (!asks_token_) shown_.reset();
   admission_.log_in_by_http(std::move(shown.credentials), std::move(shown.headers),
-                            shown.issued_ns);
+                            std::move(shown.page), shown.issued_ns);
 }
 
 void RequestLogin::forget() {

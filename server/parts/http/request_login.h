@@ -25,7 +25,7 @@ class RequestLogin {
 
   // Counts the request for its client's address, and reads its credentials.
   Refusal identify(const net::HttpHead& head, const net::WsHandshakeRules& rules,
-                   const Request& request, int64_t now_ns);
+                   const Request& request, const PageTrust& page, int64_t now_ns);
   // After identify(): true if the request has to wait for log_in(). A login that fails closes the connection.
   bool is_due() const { return is_due_; }
   void log_in();
