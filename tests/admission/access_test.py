@@ -88,6 +88,9 @@ def by_nats(connection, visitor, tls, path=None, connects=True):
 
 def by_mqtt(connection, visitor, tls, path=None):
     wire = WebSocket(connection, visitor.headers, tls, path) if path else secured(connection, tls)
+    if path and " 101 " not in wire.status:
+        wire.close()
+        return wire.head
     login = {"user": visitor.user or None, "password": visitor.password or None}
     with closing(Device(wire, version=5, expect=None, **login)) as device:
         return None if device.connack()[1] == 0 else dict(device.connected).get(REASON_STRING, b"").decode()
@@ -179,6 +182,10 @@ ANY, BOUND = 'host: "0.0.0.0"', on("client", "monitor")
 V6 = Visitor(STRANGER_V6, SERVER_V6)
 UNCHOSEN = set(PORTS) - {"client", "monitor"}
 USUAL = ("client", "websocket", "mqtt", "leafnodes", "monitor")
+OTHER_SITE = "refused for its origin"  # origins_test.py checks these errors, and further pages
+FOREIGN = Visitor(headers=("Origin: https://other.example",), refusal=OTHER_SITE)
+SOCKETS = {"websocket", "mqtt_ws", "leaf_ws", "ws_listener"}
+NO_PAGES = CLIENTS - SOCKETS - {"http"}
 # fmt: off
 TABLE = [
     Row("the defaults", notices=PORTS, served={
@@ -220,6 +227,12 @@ TABLE = [
         served={NOBODY: PUBLIC | {"mqtt", "mqtt_ws"}, replace(NOBODY, user="guest"): PUBLIC | {"mqtt", "mqtt_ws"}}),
     Row("the no_auth_user of mqtt has a password", {NOBODY: PUBLIC | {"mqtt"}, ANN: CLIENTS}, ["monitor"], top=USERS % "",
         mqtt="no_auth_user: ann"),
+    Row("a page of another site", {FOREIGN: NO_PAGES, replace(FOREIGN, source="127.0.0.1", target="127.0.0.1"): NO_PAGES,
+        replace(FOREIGN, user="ann", password="secret"): NO_PAGES}, top=ANY),
+    Row("a page of another site has a password", {replace(FOREIGN, user="ann", password="secret"): NO_PAGES | SOCKETS},
+        top=USERS % "" + ANY),
+    Row("a page of another site uses a certificate", {replace(FOREIGN, certificate="ann"): NO_PAGES}, top=ANY,
+        tls={"verify": True}),
     Row("the library's defaults", {LOCAL: ALL, OTHER: HEALTH}, USUAL, is_embedded=True),
     Row("the library on loopback", {LOCAL: ALL, OTHER: {"ws_healthz"} | BOUND}, ("websocket", "mqtt", "leafnodes"),
         top="host: 127.0.0.1", unbound=BOUND, is_embedded=True),
@@ -273,7 +286,8 @@ def check_row(row):
                     check(entrance in row.unbound, entrance, "does not listen for", visitor)
                     continue
                 check((refusal is None) == (entrance in expected), entrance, visitor, refusal or "is served")
-                if refusal is not None and (visitor.refusal == PROTECTED or port == "monitor"):
+                is_protected = visitor.refusal == PROTECTED or (port == "monitor" and visitor.refusal != OTHER_SITE)
+                if refusal is not None and is_protected:
                     check(PROTECTED in refusal and f" in {PORTS[port].key}" in refusal, entrance, visitor, refusal)
                     server.wait_log(rf"(authentication error|Refused a request).* in {re.escape(PORTS[port].key)}$")
         finish(server, row)
