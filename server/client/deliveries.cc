@@ -36,8 +36,7 @@ std::chrono::milliseconds answer_grace(std::chrono::milliseconds patience) {
 // With last_per_subject, nats-server skips the message that exceeds the max_bytes of a request. A consumer with a max_bytes
 // of its own may refuse the request.
 bool takes_byte_limit(const ConsumerConfig& config) {
-  return config.deliver != DeliverFrom::last_per_subject &&
-         config.more.find("\"max_bytes\"") == std::string::npos;
+  return config.deliver != DeliverFrom::last_per_subject && !has_member(config.more, "max_bytes");
 }
 
 // One fetch(). It requests batches that are certain to fit into the client's queue. After start()

@@ -155,4 +155,14 @@ TEST_CASE("an update goes on if only the request for the settings reaches nobody
         "S");
 }
 
+TEST_CASE("a value among the further settings is not taken for a setting") {
+  ConsumerConfig config;
+  config.more = R"("priority_groups":["replay_policy","max_bytes"])";
+  CHECK(has(write_consumer_config(config), R"("replay_policy":"instant")"));
+  CHECK(!has_member(config.more, "max_bytes"));
+  config.more = R"( "replay_policy" : "original")";
+  CHECK(!has(write_consumer_config(config), "instant"));
+  CHECK(!has_member(R"("max_bytes":)", "max_bytes"));
+}
+
 }  // namespace client_updates_test

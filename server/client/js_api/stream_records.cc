@@ -60,6 +60,11 @@ StoredTime time_of(const JsonText& text) {
   return StoredTime(nanoseconds(time && inner != proto::kZeroTime ? time->unix_ns() : 0));
 }
 
+bool is_one_json_value(std::string_view text) {
+  const proto::JsonScan scan = proto::scan_json(text);
+  return scan.end == proto::JsonScan::End::value && scan.size == text.size();
+}
+
 // The members of a JSON object. take() reads and removes one; rest() returns the remaining ones.
 class Members {
  public:
@@ -381,24 +386,24 @@ std::string write_consumer_config(const ConsumerConfig& config) {
   json.field_if_set("inactive_threshold", int64_t{config.inactive_threshold.count()});
   json.field_if_set("headers_only", config.headers_only);
   // JetStream requires a replay policy. Any other than the default comes from `more`.
-  if (config.more.find("\"replay_policy\"") == std::string::npos)
-    json.field("replay_policy", "instant");
+  if (!has_member(config.more, "replay_policy")) json.field("replay_policy", "instant");
   end_record(json, config.metadata,
              more_with_replicas(config.more, config.replicas, config.replicas_as_read));
   return out;
 }
 
 std::string merge_members(const std::string& kept, const std::string& wanted) {
-  const auto is_valid = [](const std::string& object) {
-    const proto::JsonScan scan = proto::scan_json(object);
-    return scan.end == proto::JsonScan::End::value && scan.size == object.size();
-  };
   const std::string old = "{" + kept + "}", own = "{" + wanted + "}";
-  if (!is_valid(old)) return kept;
-  if (!is_valid(own)) return wanted;
+  if (!is_one_json_value(old)) return kept;
+  if (!is_one_json_value(own)) return wanted;
   Members members(old);
   members.apply(Members(own));
   return members.rest();
+}
+
+bool has_member(const std::string& members, std::string_view name) {
+  const std::string object = "{" + members + "}";
+  return is_one_json_value(object) && Members(object).has(name);
 }
 
 std::string replicas_member(int replicas) {

@@ -26,6 +26,8 @@ std::string write_consumer_config(const ConsumerConfig& config);
 // `wanted` does not name, and the non-null members of `wanted`. Invalid JSON is returned unchanged,
 // so that the server rejects it.
 std::string merge_members(const std::string& kept, const std::string& wanted);
+// True if such a list has a member of this name. Values and nested members do not count.
+bool has_member(const std::string& members, std::string_view name);
 // The member of a JSON object that sets this number of replicas; empty for 0.
 std::string replicas_member(int replicas);
 // The prefix of the API by which a mirror or source reaches its origin; empty: it is in the same JetStream.
