@@ -119,6 +119,7 @@ constexpr JsonField<StoredConsumer> kStoredConsumerFields[] = {
      }},
     {"config", [](JsonReader& json, StoredConsumer& s) { json.read(s.config, kConsumer); }},
     {"proven_from", [](JsonReader& json, StoredConsumer& s) { json.read(s.proven_from); }},
+    {"lasts_through", [](JsonReader& json, StoredConsumer& s) { json.read(s.lasts_through); }},
 };
 constexpr JsonShape<StoredConsumer> kStoredConsumer{"FileConsumerInfo", kStoredConsumerFields};
 
@@ -182,6 +183,7 @@ std::string write_stored_consumer(const StoredConsumer& consumer) {
   json.field("created", proto::format_rfc3339(consumer.created));
   write_consumer_config(json.key("config"), consumer.config);
   json.field_if_set("proven_from", consumer.proven_from);
+  json.field_if_set("lasts_through", consumer.lasts_through);
   json.end_object();
   return out;
 }

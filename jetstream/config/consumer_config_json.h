@@ -35,6 +35,8 @@ struct StoredConsumer {
   // In a work queue, each job from this sequence on that the consumer has passed was acknowledged.
   // In an interest stream, delivery continues here at the earliest after an update of the filters. 0: unknown.
   uint64_t proven_from = 0;
+  // With last_per_subject, up to this sequence only the last message of each subject is delivered. 0: that pass has ended.
+  uint64_t lasts_through = 0;
 };
 std::string write_stored_consumer(const StoredConsumer& consumer);
 // Returns nullopt if `text` is not a valid definition. Ignores members that a later version added.

@@ -350,8 +350,9 @@ Consumer::Then Consumer::run(bool may_deliver) {
   }
   if (pin() && world_.peer_time().is_over(pin()->wait, now.ns())) unpin(pin()->group, "timeout");
   if (config().is_push()) {
-    heard_ = !lacks_right && world_.is_bound(config());
-    if (heard_) waiting_.is_active(now);
+    // The subscriber may have left only just now.
+    const bool was_heard = std::exchange(heard_, !lacks_right && world_.is_bound(config()));
+    if (heard_ || was_heard) waiting_.is_active(now);
     if (!heard_)
       plan(now + std::clamp((now - waiting_.active_at()) / 8, kFirstLookNs, kLastLookNs));
   }
@@ -422,8 +423,11 @@ bool Consumer::is_unused() {
   if (threshold <= 0) return false;
   const Instant now = world_.now();
   const PeerTime& time = world_.peer_time();
+  if (!waiting_.empty()) waiting_.is_active(now);
   Instant last = waiting_.active_at();
-  if (config().is_push() ? heard_ : !waiting_.empty()) last = now;
+  // Nothing reports that a subscriber has left, so a long threshold would otherwise last up to twice its time.
+  constexpr int64_t kMinCheckNs = 5'000'000'000;
+  if (heard_) plan(later(now, std::max(threshold / 8, kMinCheckNs)));
   // A margin, because a client may pause for exactly the threshold.
   constexpr int64_t kMoreNs = 100'000'000;
   // Workers may still be processing unacknowledged messages.
@@ -436,18 +440,15 @@ bool Consumer::is_unused() {
   return false;
 }
 
-void Consumer::free_transient() {
-  if (searching_ || has_arrived() || !transient_->events.empty() || !transient_->again.empty())
-    return;
-  if (transient_->line_pause != 0 || !transient_->advised.empty()) return;
-  if (!transient_->retry_at || transient_->retry_at <= world_.now()) transient_.reset();
-}
-
 Result<store::Ticket> Consumer::save(Save what) {
   std::vector<std::string> answers;
   if (transient_) {
     answers.swap(transient_->answers);
-    free_transient();
+    const bool is_in_use = searching_ || has_arrived() || !transient_->events.empty() ||
+                           !transient_->again.empty() || transient_->line_pause != 0 ||
+                           !transient_->advised.empty() ||
+                           (transient_->retry_at && transient_->retry_at > world_.now());
+    if (!is_in_use) transient_.reset();
   }
   auto kept = write_notes(what, !answers.empty() || what == Save::awaited);
   if (jobs_ && jobs_->wants_sync()) jobs_->saved(kept);
@@ -479,12 +480,14 @@ Result<store::Ticket> Consumer::write_notes(Save what, bool is_awaited) {
                                                   (jobs_ ? jobs_->memory_bytes() / 16 : 0);
   if (what == Save::all) notes_ = {};  // another note may have reused the sequence
   const Retention retention = world_.stream().config.retention;
-  // A start restores neither a narrowed filter nor the list of last_per_subject, so it must not skip what they have passed.
+  // A start does not restore a narrowed filter, and lists the messages of last_per_subject again, so it must not skip what
+  // these have passed.
   const bool stores_position =
       retention == Retention::workqueue || (retention == Retention::interest && is_refiltered_ &&
                                             !filter().is_narrowed() && feed_.lasts() == nullptr);
   auto kept = all ? notes.keep(*setup_, state_, notes_, stores_position ? proven_from_ : 0,
-                               jobs_ ? jobs_->encode() : std::string())
+                               jobs_ ? jobs_->encode() : std::string(),
+                               feed_.lasts() != nullptr ? feed_.next_seq() - 1 : 0)
                   : notes.add(name(), notes_, changes, is_awaited, job_changes);
   if (!kept)
     noted_bytes_ = SIZE_MAX / 2;  // the next save writes the whole state

@@ -12,6 +12,9 @@
 // If a stream stores the MAX_DELIVERIES advisory, the message stays pending ("parked") until that stream
 // has committed or rejected the advisory. So a restart may repeat the advisory, but cannot lose it.
 //
+// Other servers may have a stream and a consumer of the same names, and leaf links bring their acknowledgements here. So one
+// from a link counts only if the consumer has delivered over a link since the start, and if it has the message's timestamp, or 0.
+//
 // All timeouts use the monotonic clock. They are stored as dates, so the consumer saves its whole
 // state again after a clock step.
 #pragma once
@@ -89,6 +92,7 @@ class Consumer final : private PullQueue::Wire {
     // These functions forward to Host, which documents them.
     virtual const PeerTime& peer_time() const { return PeerTime::without_pauses(); }
     virtual bool has_receiver(std::string_view inbox) { return is_heard(inbox); }
+    virtual bool may_reach_link(std::string_view) { return false; }
     virtual uint64_t pause_of(std::string_view) { return 0; }
     virtual bool lasts(uint64_t) { return false; }
     virtual bool is_backed_up(std::string_view) { return false; }
@@ -246,10 +250,11 @@ class Consumer final : private PullQueue::Wire {
     std::optional<PushWindow> window;  // of push consumers with flow control
     std::optional<Pace> pace;
     std::optional<Pin> pin;
-    Instant given_up_at;   // when a message last reached max_deliver
-    Instant beats_at;      // the next heartbeat of a push consumer
-    Instant repeats_at;    // redeliveries and history are rate-limited until then
-    int64_t reset_ns = 0;  // the date of the last reset()
+    Instant given_up_at;        // when a message last reached max_deliver
+    Instant beats_at;           // the next heartbeat of a push consumer
+    Instant repeats_at;         // redeliveries and history are rate-limited until then
+    int64_t reset_ns = 0;       // the date of the last reset()
+    uint32_t waiting_acks = 0;  // from links; a worker thread reads their messages' timestamps
     // For drop_removed(), if it needs an index that is not in memory.
     bool reads_index = false;
     Instant read_index_at;  // when to repeat it; none: there is no need
@@ -282,11 +287,11 @@ class Consumer final : private PullQueue::Wire {
   void note(ConsumerEvent event);
   bool has_arrived() const { return transient_ && !transient_->arrived.empty(); }
   std::vector<Arrived> take_arrived();
-  void free_transient();
   Jobs& make_jobs();
   void set_keys();
   std::shared_ptr<const JobFigures> job_figures() const;
   Result<store::Ticket> write_notes(Save what, bool is_awaited);
+  bool check_link_ack(const HostMessage& message, const AckSubject& place);
   void take_ack(const AckPlace& place, const AckWord& word, Instant now);
   bool is_due_before_feed() const;
   void acknowledge(const AckPlace& place, bool sampled, Instant now);
@@ -351,6 +356,7 @@ class Consumer final : private PullQueue::Wire {
   bool heard_ = false;       // a push consumer has a subscriber
   bool has_permit_ = false;  // saves a search of the metadata for each message
   bool was_paused_ = false;
+  bool has_used_link_ = false;  // a delivery may have crossed a leaf link
   bool lacks_memory_ = false;   // the shortage has been logged
   bool has_skipped_ = false;    // a backed-up client was skipped
   bool is_refiltered_ = false;  // an update of the filters has set `proven_from_`

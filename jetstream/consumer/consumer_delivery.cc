@@ -355,6 +355,8 @@ bool Consumer::send(const store::MessageView& message, From from) {
   if (config().ack_policy == AckPolicy::none) {
     world_.consumed(message.seq);
   } else {
+    has_used_link_ = has_used_link_ || world_.may_reach_link(out.to);
+    if (has_used_link_) state_.set_stamp(message.seq, place.ts_ns);
     const int64_t wait_ns =
         config().backoff_ns.empty()
             ? config().ack_wait_ns

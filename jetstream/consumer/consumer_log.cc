@@ -93,6 +93,7 @@ std::optional<ConsumerLog::Remembered> read_all(std::string_view text) {
   found.config = std::move(stored->config);
   found.created_ns = stored->created.unix_ns();
   found.proven_from = stored->proven_from;
+  found.lasts_through = stored->lasts_through;
   if (!found.state.decode(take_jobs(state, kJobsVersion, found.jobs))) return {};
   return found;
 }
@@ -119,9 +120,10 @@ Result<store::StreamId> ConsumerLog::open(const StreamSetup& stream) {
 }
 
 Result<store::Ticket> ConsumerLog::keep(const ConsumerSetup& consumer, const DeliveryState& state,
-                                        Chain& chain, uint64_t proven_from, std::string_view jobs) {
+                                        Chain& chain, uint64_t proven_from, std::string_view jobs,
+                                        uint64_t lasts_through) {
   const std::string definition = write_stored_consumer(
-      {proto::timestamp_utc(consumer.created_ns()), consumer.config(), proven_from});
+      {proto::timestamp_utc(consumer.created_ns()), consumer.config(), proven_from, lasts_through});
   std::string text(1, kWhole);
   put_text(text, definition);
   put_jobs(text, kJobsVersion, jobs);

@@ -41,10 +41,11 @@ class ConsumerLog {
         false;  // it has the version that Jobs needs, which earlier releases cannot read
   };
   // Stores the whole state. It removes only the notes before the previous whole state, because a
-  // power failure may lose an unsynced note and keep a later removal. `proven_from`: as in
+  // power failure may lose an unsynced note and keep a later removal. `proven_from`, `lasts_through`: as in
   // StoredConsumer. `jobs`: the records of Jobs::encode(), if any.
   Result<store::Ticket> keep(const ConsumerSetup& consumer, const DeliveryState& state,
-                             Chain& chain, uint64_t proven_from = 0, std::string_view jobs = {});
+                             Chain& chain, uint64_t proven_from = 0, std::string_view jobs = {},
+                             uint64_t lasts_through = 0);
   // Appends changes of the state. If a power failure loses one note, recovery ignores the later
   // ones. `awaited`: the caller waits for the fsync. `jobs` needs chain.has_jobs.
   Result<store::Ticket> add(std::string_view name, Chain& chain, std::string_view changes,
@@ -83,10 +84,11 @@ class ConsumerLog {
     ConsumerConfig config;
     int64_t created_ns = 0;
     DeliveryState state;
-    uint64_t whole = 0;        // as in Chain
-    uint64_t proven_from = 0;  // as in StoredConsumer
-    std::string jobs = {};     // all records, in their order
-    int64_t written_ns = 0;    // the latest timestamp of its notes
+    uint64_t whole = 0;          // as in Chain
+    uint64_t proven_from = 0;    // as in StoredConsumer
+    std::string jobs = {};       // all records, in their order
+    int64_t written_ns = 0;      // the latest timestamp of its notes
+    uint64_t lasts_through = 0;  // as in StoredConsumer
   };
   struct Damage {
     std::optional<Error>

@@ -3,6 +3,8 @@
 #include <charconv>
 #include <cstdlib>
 #include <iterator>
+#include <memory>
+#include <optional>
 #include <system_error>
 #include <utility>
 
@@ -10,6 +12,7 @@
 #include "jetstream/consumer/consumer.h"
 #include "jetstream/consumer/jobs.h"
 #include "jetstream/consumer/later.h"
+#include "jetstream/runtime/kept_message.h"
 #include "protocol/go_duration.h"
 #include "protocol/headers.h"
 #include "protocol/jetstream/ack_subject.h"
@@ -137,9 +140,44 @@ bool Consumer::accept(const Arrived& arrived, bool may_search) {
   return true;
 }
 
+// False: the acknowledgement is for another server, or ack() gets it again after a worker thread has read its message.
+bool Consumer::check_link_ack(const HostMessage& message, const AckSubject& place) {
+  if (!has_used_link_) return false;
+  if (place.ts_ns == 0 || place.is_replay) return true;  // Jobs compares the timestamp of a replay
+  const uint64_t seq = place.stream_seq;
+  const auto pending = state_.pending().find(seq);
+  if (pending != state_.pending().end() && pending->second.stamp != 0)
+    return pending->second.stamp == DeliveryState::stamp_of(place.ts_ns);
+  // A worker repeats an acknowledgement until it is confirmed, also after the removal of its message. That one cannot be
+  // checked, so it must not cover other messages.
+  const bool is_explicit = config().ack_policy == AckPolicy::explicitly;
+  const bool if_gone = seq <= (is_explicit ? state_.delivered() : state_.ack_floor()).stream;
+  const auto fits = [if_gone,
+                     ts_ns = place.ts_ns](const store::Lookup<store::StoredMessage>& read) {
+    return read.is_found() ? read.value().ts_ns == ts_ns : read.is_gone() && if_gone;
+  };
+  const StreamSetup& stream = world_.stream();
+  if (const auto read = stream.store->read_now(stream.id, seq); !read.has_failed())
+    return fits(read);
+  // This bounds their memory. The worker then gets the message again.
+  constexpr uint32_t kMaxWaitingAcks = 4096;
+  if (extras_.make().waiting_acks == kMaxWaitingAcks) return false;
+  ++extras_->waiting_acks;
+  const auto kept = std::make_shared<KeptMessage>(message);
+  kept->by_link = false;
+  world_.read_far(*this, [kept, seq, fits](const StreamSetup& setup) {
+    return [kept, is_own = fits(setup.store->read(setup.id, seq))](Consumer& self) {
+      --self.extras_->waiting_acks;
+      if (is_own) self.ack(kept->view());
+    };
+  });
+  return false;
+}
+
 void Consumer::ack(const HostMessage& message) {
   auto place = parse_ack_subject(message.subject);
-  if (!place) return;
+  if (!place || (message.by_link && !check_link_ack(message, *place))) return;
+  waiting_.is_active(world_.now());
   const AckWord word = read_ack(message.payload);
   const uint64_t shown_seq = place->stream_seq;
   // Without Jobs, no replay is active, and a late acknowledgement of a replay may name another

@@ -121,6 +121,10 @@ void DeliveryState::deliver_replay(uint64_t seq, Instant now) {
   has_new_time(seq);
 }
 
+void DeliveryState::set_stamp(uint64_t seq, int64_t ts_ns) {
+  if (const auto found = find(seq)) (*found)->second.stamp = stamp_of(ts_ns);
+}
+
 void DeliveryState::mark_replay(uint64_t seq) {
   if (const auto found = find(seq)) (*found)->second.is_replay = open_->is_unordered = true;
 }

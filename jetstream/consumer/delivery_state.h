@@ -40,6 +40,7 @@ class DeliveryState {
     bool is_parked = false;     // see park()
     bool is_replay = false;     // see deliver_replay()
     bool is_delayed = false;    // it waits for the delay of a nak(), not for its client; not stored
+    uint32_t stamp = 0;         // see set_stamp(); 0: unknown
     bool operator==(const Pending& other) const {
       return consumer_seq == other.consumer_seq && at == other.at && queued == other.queued &&
              is_parked == other.is_parked && is_replay == other.is_replay;
@@ -126,6 +127,10 @@ class DeliveryState {
   // pending when the stream loses messages. That mark is not encoded: mark_replay() restores it.
   void deliver_replay(uint64_t seq, Instant now);
   void mark_replay(uint64_t seq);
+  // Remembers the timestamp in the ack subject of a pending message, so that checking it needs no read. It is not stored.
+  // The stamp has only as many bits as fit into the padding of Pending.
+  void set_stamp(uint64_t seq, int64_t ts_ns);
+  static uint32_t stamp_of(int64_t ts_ns) { return static_cast<uint32_t>(ts_ns ^ (ts_ns >> 32)); }
 
   // Returns the next message to redeliver, or nullopt if none is due.
   std::optional<uint64_t> next_again() const;

@@ -231,6 +231,22 @@ Result<ConsumerStart> start_again(const StreamSetup& stream, const ConsumerConfi
   return start_at(stream, filter.for_store(), seq);
 }
 
+Result<ConsumerStart> resume_lasts(const StreamSetup& stream, const ConsumerConfig& config,
+                                   store::SequenceRange range) {
+  const auto state = stream.store->committed(stream.id, store::Patience::wait);
+  if (!state) return state.error();
+  const uint64_t through = std::min(range.last, state.value().last_seq);
+  const ConsumerFilter filter(config);
+  // The limits have applied when the consumer was created, and must not refuse it now.
+  auto lasts = stream.store->last_each(stream.id, filter.for_store(), through, SIZE_MAX / 2);
+  if (!lasts) return lasts.take_error();
+  ConsumerStart start;
+  start.lasts.assign(std::ranges::lower_bound(lasts.value(), range.first), lasts.value().end());
+  start.first_seq = through + 1;
+  start.pending = {start.lasts.size(), through, start.first_seq, state.value().removals};
+  return start;
+}
+
 FoundMessages find_messages(const StreamSetup& stream, const MessageSearch& search) {
   FoundMessages found;
   PIPIT_ASSERT(search.listed.empty() ? search.filter != nullptr : !search.counts);

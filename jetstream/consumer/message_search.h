@@ -28,6 +28,10 @@ Result<ConsumerStart> find_start(const StreamSetup& stream, const ConsumerConfig
 Result<ConsumerStart> start_again(const StreamSetup& stream, const ConsumerConfig& config,
                                   uint64_t seq);
 
+// For a last_per_subject consumer that a restart has interrupted: the rest of its first pass, which covers `range`.
+Result<ConsumerStart> resume_lasts(const StreamSetup& stream, const ConsumerConfig& config,
+                                   store::SequenceRange range);
+
 struct MessageSearch {
   std::shared_ptr<const ConsumerFilter> filter;  // null: reads only the messages in `listed`
   uint64_t from = 0;

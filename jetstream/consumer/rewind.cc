@@ -68,7 +68,8 @@ class StreamRewind {
       if (uses_reserve) log.use_reserve();
       ConsumerLog::Chain chain{each.whole};
       const ConsumerSetup setup(each.config, each.created_ns, notes_);
-      if (!log.keep(setup, each.state, chain, each.proven_from, each.jobs)) return;
+      if (!log.keep(setup, each.state, chain, each.proven_from, each.jobs, each.lasts_through))
+        return;
       while (turns && files_.is_behind() && files_.turn()) {
       }
     }
@@ -115,8 +116,9 @@ class StreamRewind {
       consumer.jobs += kRewindRecord;
       put_varint(consumer.jobs, position);
     }
-    const std::string definition = write_stored_consumer(
-        {proto::timestamp_utc(consumer.created_ns), consumer.config, consumer.proven_from});
+    const std::string definition =
+        write_stored_consumer({proto::timestamp_utc(consumer.created_ns), consumer.config,
+                               consumer.proven_from, consumer.lasts_through});
     bytes_ += definition.size() + consumer.state.encode().size() + consumer.jobs.size();
     rewound_.push_back(std::move(consumer));
     return {};

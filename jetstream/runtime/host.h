@@ -129,6 +129,8 @@ class Host {
   virtual bool has_interest(std::string_view subject) = 0;
   // The same for the inbox of a pull request with `literal_inbox`, where subscribers with wildcards only watch.
   virtual bool has_receiver(std::string_view inbox) { return has_interest(inbox); }
+  // False if a message to `subject` stays on this server. Not inside Receiver::receive().
+  virtual bool may_reach_link([[maybe_unused]] std::string_view subject) { return false; }
   // True if a subscription names `subject` without wildcards, and is in the queue group `group`, or in none if that is
   // empty. Other subscribers may only be watching the traffic.
   virtual bool has_literal_interest(std::string_view subject,

@@ -100,6 +100,10 @@ bool Consumers::has_receiver(std::string_view inbox) {
   return shard_.host() != nullptr && shard_.host()->has_receiver(inbox);
 }
 
+bool Consumers::may_reach_link(std::string_view subject) {
+  return shard_.host() != nullptr && shard_.host()->may_reach_link(subject);
+}
+
 uint64_t Consumers::pause_of(std::string_view subject) {
   return shard_.host() == nullptr ? 0 : shard_.host()->pause_of(subject);
 }

@@ -150,6 +150,7 @@ class Consumers final : public Receiver, public Consumer::World {
   void publish(const HostMessage& message) override;
   bool is_heard(std::string_view subject) override;
   bool has_receiver(std::string_view inbox) override;
+  bool may_reach_link(std::string_view subject) override;
   uint64_t pause_of(std::string_view subject) override;
   bool lasts(uint64_t pause) override;
   bool is_backed_up(std::string_view subject) override;

@@ -22,11 +22,23 @@ struct Consumers::Recovered {
     if (damage.unread) return;
     ConsumerLog log(*stream.store, notes);
     all = log.recover(&damage, &releases);
+    for (const ConsumerLog::Remembered& each : all) {
+      const uint64_t delivered = each.state.delivered().stream;
+      if (each.lasts_through <= delivered) continue;
+      auto start = resume_lasts(stream, each.config, {delivered + 1, each.lasts_through});
+      if (!start) {
+        damage.unread = start.take_error();
+        return;
+      }
+      first_passes.emplace_back(&each, std::move(start).value());
+    }
     is_cleaned = stream.config.retention != Retention::limits && log.take_cleaned_mark();
   }
 
   store::StreamId notes;
   std::vector<ConsumerLog::Remembered> all;
+  // The unfinished first passes of last_per_subject, in the order of `all`.
+  std::vector<std::pair<const ConsumerLog::Remembered*, ConsumerStart>> first_passes;
   ConsumerLog::Damage damage;
   std::vector<ConsumerLog::Release> releases;
   bool is_cleaned = false;
@@ -100,6 +112,7 @@ void Consumers::take_recovered(Recovered& recovered) {
   const uint64_t first_seq = stream.store->committed(stream.id).value_or({}).first_seq;
   uint64_t farthest = 0;
   uint64_t needed_from = UINT64_MAX;  // one consumer waits for all messages from here on
+  auto first_pass = recovered.first_passes.begin();
   for (ConsumerLog::Remembered& each : recovered.all) {
     // Corruption may have destroyed the end of the stream.
     if (state && each.state.delivered().consumer > 0) each.state.roll_back(state.value().last_seq);
@@ -110,9 +123,10 @@ void Consumers::take_recovered(Recovered& recovered) {
     uint64_t next = each.state.delivered().stream + 1;
     if (state && stream.config.retention == Retention::interest)
       next = std::max(next, std::min(each.proven_from, state.value().last_seq + 1));
+    const bool has_lasts = first_pass != recovered.first_passes.end() && first_pass->first == &each;
     auto one = std::make_shared<Consumer>(
         *this, stream.consumers->make(each.config, each.created_ns, recovered.notes),
-        std::move(each.state), MessageFeed(next));
+        std::move(each.state), has_lasts ? MessageFeed((first_pass++)->second) : MessageFeed(next));
     one->is_kept_at(each.whole, each.proven_from);
     one->restore_jobs(each.jobs, ahead_ns);
     if (one->setup().filter().takes_all()) needed_from = std::min(needed_from, next);
@@ -120,7 +134,8 @@ void Consumers::take_recovered(Recovered& recovered) {
     Consumer& inserted = *one;
     insert(std::move(one));
     // The stream has lost its end, so the stored position would make the next start skip new messages.
-    if (stream.config.retention == Retention::interest && each.proven_from > next)
+    if ((stream.config.retention == Retention::interest && each.proven_from > next) ||
+        (state && each.lasts_through > state.value().last_seq))
       (void)save(inserted, Consumer::Save::awaited);
     farthest = std::max(farthest, next - 1);
   }

@@ -4,8 +4,8 @@
 #include <optional>
 #include <string>
 
+#include "jetstream/runtime/kept_message.h"
 #include "jetstream/stream/ingest.h"
-#include "jetstream/stream/kept_message.h"
 #include "jetstream/stream/republish.h"
 #include "pipit/result.h"
 

@@ -5,8 +5,8 @@
 #include <memory>
 
 #include "jetstream/config/memory_sizes.h"
+#include "jetstream/runtime/kept_message.h"
 #include "jetstream/stream/direct_reader.h"
-#include "jetstream/stream/kept_message.h"
 #include "jetstream/stream/lookups.h"
 #include "jetstream/stream/shard.h"
 #include "jetstream/stream/stream.h"

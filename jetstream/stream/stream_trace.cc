@@ -6,7 +6,7 @@
 #include <utility>
 
 #include "jetstream/formats/fast_reply.h"
-#include "jetstream/stream/kept_message.h"
+#include "jetstream/runtime/kept_message.h"
 #include "jetstream/stream/shard.h"
 #include "jetstream/stream/stream.h"
 #include "protocol/quote.h"

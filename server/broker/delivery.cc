@@ -33,6 +33,14 @@ bool is_pull_request(const proto::Message& message) {
          (message.subject.starts_with("$JS.ACK.") && message.body().starts_with("+NXT"));
 }
 
+bool has_link_or_import(const router::MatchResult& match) {
+  const auto has_far = [](const auto& refs) {
+    return std::ranges::any_of(refs, &router::SubRef::import);
+  };
+  return has_far(match.plain) ||
+         std::ranges::any_of(match.groups, has_far, &router::QueueGroup::members);
+}
+
 }  // namespace
 
 Delivery::Delivery(Reactor& reactor)
@@ -190,11 +198,12 @@ void Delivery::publish_to(std::string_view to, Endpoint& publisher, const proto:
 
 bool Delivery::has_receiver(const Account& account, std::string_view inbox) {
   const router::MatchResult& match = *cache_of(account).find(inbox);
-  const auto has_far = [](const auto& refs) {
-    return std::ranges::any_of(refs, &router::SubRef::import);
-  };
-  return match.has_literal || has_far(match.plain) ||
-         std::ranges::any_of(match.groups, has_far, &router::QueueGroup::members);
+  return match.has_literal || has_link_or_import(match);
+}
+
+bool Delivery::may_reach_link(const Account& account, std::string_view subject) {
+  const router::MatchResult& match = *cache_of(account).find(subject);
+  return match.crosses_border() || has_link_or_import(match);
 }
 
 void Delivery::publish_by_link(std::string_view to, Endpoint& link, const proto::Message& message,

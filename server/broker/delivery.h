@@ -180,6 +180,8 @@ class Delivery {
   bool reaches_others(const Endpoint& link, bool only_links) const;
 
   // The sum over all accounts.
+  // True if a leaf link subscribes to `subject`, or if it enters another account, where one may. Not inside publish().
+  bool may_reach_link(const Account& account, std::string_view subject);
   router::CacheStats cache_stats() const;
 
  private:

@@ -528,6 +528,10 @@ bool JsHost::has_receiver(std::string_view inbox) {
   return reactor_.delivery().has_receiver(account(), inbox);
 }
 
+bool JsHost::may_reach_link(std::string_view subject) {
+  return reactor_.delivery().may_reach_link(account(), subject);
+}
+
 bool JsHost::has_literal_interest(std::string_view subject, std::string_view group) {
   return account().interest.has_literal(subject, group);
 }

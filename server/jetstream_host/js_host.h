@@ -57,6 +57,7 @@ class JsHost final : public InternalEndpoint, public js::Host, private Delivery:
   bool is_backed_up(std::string_view subject, std::vector<js::Bottleneck>& bottlenecks) override;
   bool has_interest(std::string_view subject) override;
   bool has_receiver(std::string_view inbox) override;
+  bool may_reach_link(std::string_view subject) override;
   bool has_literal_interest(std::string_view subject, std::string_view group) override;
   void visit_links(std::string_view subject,
                    const std::function<void(WatchedLink&)>& visit) override;

@@ -53,6 +53,8 @@ test('JetStream updates beside the genuine server', python, args: [files('update
 test('JetStream retention against a model', python,
   args: [files('retention_model_test.py'), pipit, '--seeds', sanitized ? '3' : '10'], env: api_test_env,
   suite: 'jetstream', protocol: 'tap', timeout: 120)
+test('JetStream consumer lifetime', python, args: [files('consumer_lifetime_test.py'), pipit], env: api_test_env,
+  suite: 'jetstream', protocol: 'tap', timeout: 120)
 test('JetStream pending counts', python, args: [files('pending_counts_test.py'), pipit], env: api_test_env,
   suite: ['jetstream', 'threads'], protocol: 'tap', timeout: 180)
 test('JetStream in ordinary use', python, args: [files('ordinary_use_test.py'), pipit], env: api_test_env,
