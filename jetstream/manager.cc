@@ -268,6 +268,19 @@ void Manager::await_change(const std::string& name, SetupRef known, uint64_t seq
 
 void Manager::forget_streams() { catalogue_->forget(); }
 
+std::optional<ApiError> Manager::set_metadata_here(const StreamSetup& stream,
+                                                   const std::string& key, std::string value) {
+  StreamConfig config = stream.config;
+  config.metadata[key] = std::move(value);
+  SetupRef updated;
+  auto fault = catalogue_->update(stream, std::move(config), updated);
+  if (started_)
+    tell_changes();
+  else
+    changes_.clear();
+  return fault;
+}
+
 std::string Manager::execute_here(const api::Request& request) {
   std::string response = api_->execute({request.subject(), {}, {}, request.body});
   if (started_)

@@ -98,6 +98,10 @@ class Manager final : public StorageUser {
   // [the worker, or the start before the reactors run] Executes a request of the server itself, and returns the response.
   // The response must complete the request, so backups are not allowed.
   std::string execute_here(const api::Request& request);
+  // [the same] Sets a metadata key of the server's own, and waits for the commit. Unlike an update by the API, this also works
+  // for a stream whose settings the account's current limits would refuse.
+  std::optional<ApiError> set_metadata_here(const StreamSetup& stream, const std::string& key,
+                                            std::string value);
   // [the worker] Deletes the messages that there are in these ranges, also if the stream has deny_delete. It does not
   // overwrite them.
   Result<void> remove_messages(const SetupRef& stream,

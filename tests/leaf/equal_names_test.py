@@ -245,10 +245,5 @@ def test_clones_of_an_old_image():
         clone_copies(hub, os.environ["PIPIT_0_4"])
 
 
-def test_an_outbox_without_a_server_name_warns_about_copies():
-    with Fleet() as fleet:
-        fleet.add("a", more='server_name: ""\nmqtt {}').server.wait_log("server_name is not set")
-
-
 if __name__ == "__main__":
     tap(cases(globals()), at_once=4)

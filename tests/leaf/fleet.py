@@ -37,6 +37,10 @@ leafnodes { remotes [ {
 FROM_HUB = {"name": "PRICES", "external": {"api": "$JS.hub.API"}}
 
 
+def without_name(config):
+    return config.replace("server_name: NAME, ", "")
+
+
 class RecordedLine(Line):
     def __init__(self, target, rate=0):
         super().__init__(target, rate)

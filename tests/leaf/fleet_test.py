@@ -1,5 +1,6 @@
 #!/usr/bin/env python3
-"""Proves that five clones of one disk image lose and repeat nothing, and do not harm their hub.
+"""Proves that five clones of one disk image, which differ only in their domains, lose and repeat nothing,
+and do not harm their hub.
 
 Each edge has an outbox, an MQTT session, a work queue and a mirror. A seeded schedule cuts links, kills edges, fills the
 hub's streams and changes their leaders. Only the subjects in MESSAGES and INTEREST may cross a link.
@@ -27,6 +28,7 @@ from tests.leaf.fleet import (
     fetch,
     store,
     store_random,
+    without_name,
 )
 from tests.leaf.joined import PIPIT, cases, is_older
 from tests.support.jetstream_client import api, await_stream
@@ -41,10 +43,11 @@ EDGES = 5
 MESSAGES = [
     r"(telemetry|sensors)\.", r"_INBOX\.\w", r"\$JS\.hub\.API\.",  # outboxes, and requests to the hub
     r"\$JSC\.R\.", r"\$JS\.M\.", r"\$JS\.FC\.(hub\.\w+\.)?PRICES\.JS_MIRROR_",  # mirrors
+    r"\$JS\.ACK\.JOBS\.",  # the other edges ignore these
 ]
 INTEREST = [
     *MESSAGES, r"prices$", r"\$LDS\.", r"\$SYS\.REQ\.", r"\$JS\.(\w+\.)?API\.", r"_G?R_\.", r"\$GR\.",
-    r"\$MQTT\.r?msgs\.", r"\$JS\.ACK\.(\w+\.\w+\.JOBS|(hub\.\w+\.)?PRICES)\.",
+    r"\$MQTT\.r?msgs\.", r"\$JS\.ACK\.((\w+\.\w+\.)?JOBS|(hub\.\w+\.)?PRICES)\.",
 ]
 
 
@@ -130,7 +133,7 @@ class Run:
         old_edges = [fleet.add("old", binary=old_edge)] if old_edge else []
         self.install([image, *old_edges])
         image.server.stop()
-        clones = [fleet.add(f"e{number}", image) for number in range(EDGES)]
+        clones = [fleet.add(f"e{number}", image, more="", edit=without_name) for number in range(EDGES)]
         self.sites = [Site(edge, self.chance) for edge in clones + old_edges]
 
     def install(self, edges):

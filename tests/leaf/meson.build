@@ -40,7 +40,7 @@ if get_option('jetstream')
   test('default domain', python, args: [files('default_domain_test.py'), pipit], env: python_env, suite: 'genuine',
     protocol: 'tap', timeout: 120)
   test('parts of leaf links', executable('leaf_tests', 'compressed_stream_test.cc', 'link_throttle_test.cc',
-      'outbox_window_test.cc',
+      'outbox_names_test.cc', 'outbox_window_test.cc',
       include_directories: build_root, dependencies: [server, test_main], override_options: light),
     suite: ['fast', 'unit'])
   test('full leaf link', python, args: [files('full_link_test.py'), pipit], env: python_env, protocol: 'tap',
@@ -66,6 +66,12 @@ if get_option('jetstream')
   if get_option('mqtt').allowed()
     test('equal names on edges', python, args: [files('equal_names_test.py'), pipit], env: python_env,
       suite: 'genuine', protocol: 'tap', timeout: 240)
+    test('acknowledgements of other edges', python, args: [files('foreign_acks_test.py'), pipit], env: python_env,
+      suite: 'genuine', protocol: 'tap', timeout: 240)
+    test('outboxes of cloned edges', python, args: [files('outbox_clones_test.py'), pipit], env: python_env,
+      suite: 'genuine', protocol: 'tap', timeout: 240)
+    test('outbox of the previous release', python, env: python_env, suite: 'deep', protocol: 'tap', timeout: 240,
+      args: [files('outbox_clones_test.py'), pipit, 'a_backlog_of_the_previous_release'])
     test('fleet of edges', python, args: [files('fleet_test.py'), pipit], env: python_env, suite: 'genuine',
       protocol: 'tap', timeout: 400)
     test('fleet of edges, many faults', python, args: [files('fleet_test.py'), pipit],

@@ -65,6 +65,19 @@ def importing_hub(kind, subject):
     return hub.replace(importer + " {", f'{importer} {{ imports: [ {{ {kind}: {{ account: {exporter}, subject: "{subject}" }} }} ],')
 
 
+def test_a_stream_name_that_json_escapes():
+    """The hub's list and its acknowledgements name one stream, so the outbox lists it once and keeps its batches."""
+    for hub in batching_hubs():
+        with edge(READABLE, **hub) as (near, _, here, there, line):
+            config = api(there, "STREAM.INFO.telemetry")["config"]
+            api(there, "STREAM.DELETE.telemetry")
+            api(there, "STREAM.CREATE.R&D", config | {"name": "R&D"})
+            wire = send_backlog(near, here, line)
+            wait_empty(here)
+            equal([numbers(there, "R&D") == ALL, wire.ways(), wire.count(b"HMSG telemetry."), wire.count(b".STREAM.LIST ")],
+                  [True, ["batch"], COUNT, 1])
+
+
 def test_other_publishers_cause_no_resending():
     restricted = [{"binary": PIPIT, "hub": NO_DOMAIN}, {"binary": PIPIT, "rights": UNLISTED}]
     for hub in batching_hubs() + restricted:

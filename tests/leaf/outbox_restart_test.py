@@ -17,7 +17,7 @@ from tests.leaf.joined import PIPIT, alone, cases
 from tests.leaf.outbox_batches_test import READABLE, Wire
 from tests.leaf.outbox_once_test import FORGETS_S, at_hub, keep_disk, let_the_hub_forget, publish_as_others, wait_at_hub
 from tests.leaf.outbox_replies_test import slow_disk
-from tests.leaf.outbox_test import READY, cut, edge_config, kill, start, state, store, wait_empty
+from tests.leaf.outbox_test import READY, cut, edge_config, kill, reload, start, state, store, wait_empty
 from tests.support.jetstream_client import api
 from tests.support.nats_client import NatsClient
 from tests.support.server_process import ServerProcess, Skipped, check, equal, tap, wait_until
@@ -181,6 +181,43 @@ def test_a_downgrade():
         line.cut()
         Wire(line)
         publish_as_others(there, 20)
+        restart_and_check(near, far, there, line)
+
+
+def test_a_start_that_cannot_store_its_name():
+    """The backlog drains, and new messages get the name once the disk works."""
+    def names():
+        return api(here, "STREAM.INFO.OUTBOX")["config"]["metadata"]["_pipit.names"].split()[::2]
+
+    with slow_disk() as disk, offline_backlog(disk.env) as (near, _, there, line):
+        here = NatsClient(near.port())
+        before = names()
+        config = near.config.read_text()
+        near.stop()
+        near.config.write_text(config.replace(READABLE, ""))
+        near.launch()
+        near.ready()
+        disk.set_failing_writes(True)
+        reload(near, config)
+        near.wait_log("Outbox 'OUTBOX': .*cannot")
+        disk.set_failing_writes(False)
+        near.wait_log(READY)
+        here = NatsClient(near.port())
+        wait_until(lambda: names()[:-1] == before)
+        store(here, 11, 1)
+        line.heal()
+        wait_empty(here)
+        equal([numbers(there, "telemetry"), state(near)["repeated"]], [list(range(12)), 0])
+
+
+def test_a_value_that_looks_like_a_setting():
+    """The hub's stream has no transform, so a search is conclusive."""
+    with offline_backlog(republish={"src": "telemetry.x", "dest": "subject_transform"}) as (near, far, there, line):
+        freeze_after_the_first_message(line)
+        wait_at_hub(there, 2)
+        kill(near)
+        line.cut()
+        Wire(line)
         restart_and_check(near, far, there, line)
 
 

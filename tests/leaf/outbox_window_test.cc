@@ -158,7 +158,7 @@ OutboxMarks after_lookup(const OutboxMarks& marks, const OutboxMessage& newest,
   proto::append_header(headers, "Nats-Msg-Id", newest.id);
   if (const std::string mark = marks.header_of(newest); !mark.empty())
     proto::append_header(headers, OutboxMarks::kHeader, mark);
-  OutboxMarks next("edge");
+  OutboxMarks next(OutboxNames("edge"));
   OutboxMarks::Findings findings{headers, true, {newest.id}, true};
   for (const uint64_t seq : before) findings.ids.insert(marked(marks, seq).id);
   next.learn("a", std::move(findings));
@@ -261,7 +261,7 @@ TEST_CASE("a message that comes again takes its old place") {
 }
 
 TEST_CASE("the newest message of a subject settles all others") {
-  const OutboxMarks marks("edge");
+  const OutboxMarks marks(OutboxNames("edge"));
   const OutboxMarks next = after_lookup(marks, marked(marks, 20'000));
   CHECK(marks.judge(marked(marks, 1)) == Verdict::unasked);
   CHECK(next.judge(marked(marks, 1)) == Verdict::stored);
@@ -269,12 +269,12 @@ TEST_CASE("the newest message of a subject settles all others") {
   CHECK(next.judge(marked(marks, 20'001)) == Verdict::missing);
   // Its sequence was given a second time.
   CHECK(next.judge(marked(marks, 5, 2000)) == Verdict::unknown);
-  const OutboxMarks other("other");
+  const OutboxMarks other(OutboxNames("other"));
   CHECK(after_lookup(other, marked(other, 9)).judge(marked(marks, 1)) == Verdict::unknown);
 }
 
 TEST_CASE("a refused message is not taken for stored, and hides nothing when it is stored later") {
-  OutboxMarks marks("edge");
+  OutboxMarks marks(OutboxNames("edge"));
   marks.refused(marked(marks, 3));
   const OutboxMarks next = after_lookup(marks, marked(marks, 9));
   CHECK(next.judge(marked(marks, 3)) == Verdict::unknown);
@@ -290,7 +290,7 @@ TEST_CASE("a refused message is not taken for stored, and hides nothing when it 
 TEST_CASE("the search of a shared subject is exact, or says that it is not") {
   std::mt19937_64 random(1);
   for (int round = 0; round < 60; ++round) {
-    OutboxMarks marks("edge");
+    OutboxMarks marks(OutboxNames("edge"));
     // The hub has the outbox's first `stored` messages, between those of other publishers and subjects.
     std::map<uint64_t, StoredMessage> hub;
     uint64_t last_seq = 0;
@@ -326,7 +326,7 @@ TEST_CASE("the search of a shared subject is exact, or says that it is not") {
 }
 
 TEST_CASE("without a chain a mark covers acknowledged messages only") {
-  OutboxMarks marks("edge");
+  OutboxMarks marks(OutboxNames("edge"));
   for (uint64_t seq = 1; seq <= 4; ++seq) marks.sent(marked(marks, seq), 100, false);
   marks.stored(marked(marks, 1));
   // The hub has dropped 2 and 4.

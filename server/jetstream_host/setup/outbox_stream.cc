@@ -11,6 +11,7 @@
 #include "protocol/jetstream/api_requests.h"
 #include "server/broker/broker.h"
 #include "server/client/js_api/stream_records.h"
+#include "server/jetstream_host/setup/outbox_names.h"
 #include "server/jetstream_host/setup/stream_requests.h"
 
 namespace pipit {
@@ -49,6 +50,43 @@ bool exceeds_store_of(const js::StreamSetup& stream, int64_t max_bytes) {
          std::cmp_greater(max_bytes, stream.store_limit->load(std::memory_order_relaxed));
 }
 
+std::string names_record_of(const js::StreamSetup& stream) {
+  const auto found = stream.config.metadata.find(OutboxNames::kMetadataKey);
+  return found == stream.config.metadata.end() ? std::string() : found->second;
+}
+
+void settle_outbox_stream(js::Manager& manager, const LeafOutbox& outbox) {
+  const js::SetupRef there = manager.catalogue().find(outbox.stream);
+  // After max_file_store was lowered, its reservation would leave no room for the declared streams.
+  const bool is_too_large = there != nullptr && exceeds_store_of(*there, there->config.max_bytes);
+  if (there != nullptr && (!is_marked_as_outbox(*there) ||
+                           (there->config.subjects == outbox.subjects && !is_too_large)))
+    return;
+  StreamConfig config = outbox_stream(outbox);
+  // Outbox changes the limits, and counts the messages that lower ones delete.
+  if (there != nullptr) {
+    config.max_bytes = is_too_large ? -1 : there->config.max_bytes;
+    config.max_age = std::chrono::nanoseconds(there->config.max_age_ns);
+    config.metadata[OutboxNames::kMetadataKey] = names_record_of(*there);
+  }
+  const auto made = create_or_update_stream(manager, outbox.stream, write_stream_config(config));
+  if (made.ok() || !refuses_max_bytes(made.error())) return;
+  config.max_bytes = -1;  // Outbox warns about it
+  (void)create_or_update_stream(manager, outbox.stream, write_stream_config(config));
+}
+
+// If the write fails, Outbox repeats it, and reports the cause.
+void store_outbox_name(const Broker& broker, js::Manager& manager, const LeafRemote& remote) {
+  const js::SetupRef stream = manager.catalogue().find(remote.outbox.stream);
+  if (stream == nullptr || !is_marked_as_outbox(*stream)) return;
+  OutboxNames names(OutboxNames::id_of(broker.settings()->options.server_name, remote.account,
+                                       stream->name(), stream->created_ns),
+                    names_record_of(*stream));
+  const auto state = stream->store->state(stream->id);
+  if (state && names.begin(broker.server_id, state.value().first_seq, state.value().last_seq))
+    (void)manager.set_metadata_here(*stream, OutboxNames::kMetadataKey, names.record());
+}
+
 }  // namespace
 
 StreamConfig outbox_stream(const LeafOutbox& outbox) {
@@ -76,32 +114,21 @@ bool refuses_max_bytes(const Error& error) {
 void settle_outbox_streams(Broker& broker, js::Manager& manager) {
   if (!broker.parts.has(PartId::outbox)) return;
   const std::shared_ptr<const Settings> settings = broker.settings();
-  std::vector<const LeafOutbox*> wanted;
+  std::vector<const LeafRemote*> wanted;
   for (const LeafRemote& remote : settings->options.leafnodes.remotes)
     if (!remote.outbox.subjects.empty() &&
         broker.accounts.get(remote.account).name == manager.settings().account)
-      wanted.push_back(&remote.outbox);
-  for (const js::SetupRef& stream : manager.catalogue().all())
-    if (is_marked_as_outbox(*stream) &&
-        std::ranges::find(wanted, stream->name(), &LeafOutbox::stream) == wanted.end())
+      wanted.push_back(&remote);
+  for (const js::SetupRef& stream : manager.catalogue().all()) {
+    const auto has_it = [&](const LeafRemote* each) {
+      return each->outbox.stream == stream->name();
+    };
+    if (is_marked_as_outbox(*stream) && std::ranges::none_of(wanted, has_it))
       retire_outbox_stream(broker, manager, stream->name());
-  for (const LeafOutbox* const outbox : wanted) {
-    const js::SetupRef there = manager.catalogue().find(outbox->stream);
-    // After max_file_store was lowered, its reservation would leave no room for the declared streams.
-    const bool is_too_large = there != nullptr && exceeds_store_of(*there, there->config.max_bytes);
-    if (there != nullptr && (!is_marked_as_outbox(*there) ||
-                             (there->config.subjects == outbox->subjects && !is_too_large)))
-      continue;
-    StreamConfig config = outbox_stream(*outbox);
-    // Outbox changes the limits, and counts the messages that lower ones delete.
-    if (there != nullptr) {
-      config.max_bytes = is_too_large ? -1 : there->config.max_bytes;
-      config.max_age = std::chrono::nanoseconds(there->config.max_age_ns);
-    }
-    const auto made = create_or_update_stream(manager, outbox->stream, write_stream_config(config));
-    if (made.ok() || !refuses_max_bytes(made.error())) continue;
-    config.max_bytes = -1;  // Outbox warns about it
-    (void)create_or_update_stream(manager, outbox->stream, write_stream_config(config));
+  }
+  for (const LeafRemote* const remote : wanted) {
+    settle_outbox_stream(manager, remote->outbox);
+    store_outbox_name(broker, manager, *remote);
   }
 }
 

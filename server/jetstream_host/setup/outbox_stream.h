@@ -23,8 +23,8 @@ bool is_outbox_stream(const StreamConfig& config);
 // True if creating or updating a stream has failed because the store or the account has no room for its max_bytes.
 bool refuses_max_bytes(const Error& error);
 
-// Creates or updates the streams of the account's configured outboxes. The stream of a removed
-// outbox stops accepting messages, and is deleted if it is empty. Outbox reports creation failures.
+// Creates or updates the streams of the account's configured outboxes, and stores their names for this start (outbox_names.h).
+// The stream of a removed outbox stops accepting messages, and is deleted if it is empty. Outbox reports creation failures.
 // Does nothing in a server without the outbox part. [before the reactors run, so that no publish
 // comes too early, or on the worker of `manager`]
 void settle_outbox_streams(Broker& broker, js::Manager& manager);

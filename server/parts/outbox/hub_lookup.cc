@@ -65,7 +65,7 @@ bool has_stream_flag(const StreamConfig& config, const char* name) {
 
 HubStreams::Stream hub_stream_of(const StreamInfo& info, bool is_clustered) {
   const StreamConfig& config = info.config;
-  const bool renames = config.more.find(R"("subject_transform")") != std::string::npos;
+  const bool renames = has_member(config.more, "subject_transform");
   std::string republished = republished_subjects(config);
   // The pattern applies to the new subjects.
   if (renames && !republished.empty()) republished = ">";

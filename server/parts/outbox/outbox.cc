@@ -23,6 +23,7 @@
 #include "server/client/jetstream_calls.h"
 #include "server/client/js_api/stream_records.h"
 #include "server/crypto/identity.h"
+#include "server/jetstream_host/setup/outbox_names.h"
 #include "server/jetstream_host/setup/outbox_stream.h"
 #include "server/parts/outbox/hub_lookup.h"
 
@@ -60,6 +61,11 @@ const char* fault_of_subject(const MessageView& message) {
   if (js::has_escaped_subject(message.subject, message.headers))
     return "its stored subject contains a carriage return";
   return nullptr;
+}
+
+std::string names_record_in(const StreamInfo& stream) {
+  const auto found = stream.config.metadata.find(OutboxNames::kMetadataKey);
+  return found == stream.config.metadata.end() ? std::string() : found->second;
 }
 
 }  // namespace
@@ -245,6 +251,7 @@ void Outbox::make_stream() {
     if (there.ok() && !is_outbox_stream(there.value().config))
       return report_no_stream("there is another stream of this name; set `stream` of the outbox");
     if (there.ok()) return take_stream(there.value());
+    marks_ = OutboxMarks();  // the names belong to the deleted stream
     change_stream([this](const Result<StreamInfo>& stream) {
       if (!stream.ok())
         return report_no_stream("its stream cannot be created: " + stream.error().text);
@@ -289,19 +296,27 @@ void Outbox::change_stream_unlimited(const std::string& why, const OnStream& the
   });
 }
 
-void Outbox::configure_stream(const StreamConfig& config, const OnStream& then) {
+void Outbox::configure_stream(StreamConfig config, const OnStream& then) {
+  if (!marks_.names().id().empty())
+    config.metadata[OutboxNames::kMetadataKey] = marks_.names().record();
   const auto asked = change_or_create(
       JsApi(*client_), config, nullptr, kTimeout,
       [weak = weak_from_this(), then](const Result<StreamInfo>& stream) {
         const auto self = weak.lock();
-        if (self && !self->stopped_) then(stream);
+        if (!self || self->stopped_) return;
+        if (stream.ok() && names_record_in(stream.value()) == self->marks_.names().record())
+          self->unnamed_from_ = UINT64_MAX;
+        then(stream);
       },
       kOutbox);
   if (!asked.ok()) then(asked.error());
 }
 
 void Outbox::set_unchanged(const std::string& why) {
-  const std::string text = why.empty() ? "" : "its stream keeps its earlier settings: " + why;
+  const char* const effect = unnamed_from_ == UINT64_MAX
+                                 ? "its stream keeps its earlier settings: "
+                                 : "new messages wait until its stream can be updated: ";
+  const std::string text = why.empty() ? "" : effect + why;
   if (text == unchanged_) return;
   note([&](OutboxInfo&) { unchanged_ = text; });
   say(!text.empty(), text.empty() ? "its stream has the new settings" : text);
@@ -309,18 +324,17 @@ void Outbox::set_unchanged(const std::string& why) {
 
 void Outbox::take_stream(const StreamInfo& stream) {
   set_warning(Warning::no_stream, {});
-  // This name is the same after each start. It includes the server's name, as devices may have copies of one disk.
-  std::string name = proto::sha256_hex(broker_.settings()->options.server_name + ' ' + account_ +
-                                       ' ' + options_.stream + ' ' +
-                                       std::to_string(stream.created.time_since_epoch().count()));
-  name.resize(12);
-  if (broker_.settings()->options.server_name.empty())
-    say(true,
-        "server_name is not set; if other edges use copies of this store, give each its own "
-        "server_name, or the hub discards their messages as duplicates");
-  const auto begin = [this, name, last_seq = stream.last_seq](ConsumerConfig old) {
-    const bool is_new = name != marks_.name();
-    if (is_new) marks_ = OutboxMarks(name);
+  OutboxNames names(OutboxNames::id_of(broker_.settings()->options.server_name, account_,
+                                       options_.stream, stream.created.time_since_epoch().count()),
+                    names_record_in(stream));
+  // The start has usually stored this name, before the stream accepted a message.
+  const bool is_unnamed = names.begin(broker_.server_id, stream.first_seq, stream.last_seq);
+  const auto begin = [this, names, is_unnamed, last_seq = stream.last_seq](ConsumerConfig old) {
+    const bool is_new = names.id() != marks_.names().id();
+    if (is_new) {
+      marks_ = OutboxMarks(names);
+      unnamed_from_ = is_unnamed ? last_seq + 1 : UINT64_MAX;
+    }
     if (const std::string& last = old.metadata[js::kOutboxRestoredKey]; !last.empty())
       marks_.set_restored(std::strtoull(last.c_str(), nullptr, 10));
     if (is_new) {
@@ -551,7 +565,8 @@ void Outbox::look_at_stream() {
     const bool wants_max_bytes =
         options_.max_bytes > 0 && !exceeds_file_store(broker_, status_.account, options_) &&
         (has_max_bytes || std::cmp_less_equal(stream.value().bytes, options_.max_bytes));
-    if (!unchanged_.empty() ||
+    const bool lacks_names = names_record_in(stream.value()) != marks_.names().record();
+    if (!unchanged_.empty() || (lacks_names && !is_read_only_) ||
         (has_max_bytes != wants_max_bytes && !is_read_only_ && home_.now_ns() >= resize_after_ns_))
       change_stream([this](const Result<StreamInfo>& changed) {
         set_unchanged(changed.ok() ? "" : changed.error().text);

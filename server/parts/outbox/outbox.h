@@ -109,7 +109,7 @@ class Outbox final : public LinkOutbox, public std::enable_shared_from_this<Outb
   void make_stream();
   void change_stream(const OnStream& then);
   void change_stream_unlimited(const std::string& why, const OnStream& then);
-  void configure_stream(const StreamConfig& config, const OnStream& then);
+  void configure_stream(StreamConfig config, const OnStream& then);
   void set_unchanged(const std::string& why);
   void take_stream(const StreamInfo& stream);
   void make_consumer();
@@ -147,6 +147,7 @@ class Outbox final : public LinkOutbox, public std::enable_shared_from_this<Outb
   bool send(Entry& entry, const std::string& behind);
   std::string reply_for(const Entry& entry, bool is_alone);
   size_t room_for(const std::string& subject) const;
+  bool may_send(uint64_t seq) const { return seq < unnamed_from_ && bound_.allows(seq); }
   bool can_follow(const OutboxMessage& message, const OutboxMessage& before);
   void count_repeated(const Entry& entry);
   void add_repeated(size_t count);
@@ -220,6 +221,7 @@ class Outbox final : public LinkOutbox, public std::enable_shared_from_this<Outb
   MemoryCharge window_charge_;
   OutboxMarks marks_;
   SentBound bound_;
+  uint64_t unnamed_from_ = UINT64_MAX;  // messages from here on wait until their name is stored
 
   // Reading:
   std::shared_ptr<SubscriptionState> pulled_;  // null: the consumer is not ready

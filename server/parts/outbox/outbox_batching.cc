@@ -63,8 +63,9 @@ void Outbox::on_batch_answer(const MessageView& message) {
   if (!receipt.stream.empty() && !receipt.error &&
       !is_from_hub(batch_subject_, nullptr, receipt, message))
     return;
+  const std::string replier = ReplyFilter::stream_of(receipt, message.payload);
   if (kind == Kind::end) {
-    streams_.set_last_seq(streams_.number_by_name(receipt.stream), receipt.seq);
+    streams_.set_last_seq(streams_.number_by_name(replier), receipt.seq);
     confirm_batch(count);
     return cut_batch(count);
   }
@@ -72,11 +73,10 @@ void Outbox::on_batch_answer(const MessageView& message) {
   if (sent != nullptr && message.status() == "503") return cut_batch(*position - 1);
   if (sent == nullptr || (receipt.stream.empty() && kind != Kind::error)) return;
   if (!receipt.error && receipt.seq == 0) return;
-  const OutboxWindow::Answer answer{.seq = sent->seq,
-                                    .attempt = sent->attempt,
-                                    .stream = receipt.stream.empty()
-                                                  ? batches_.stream()
-                                                  : streams_.number_by_name(receipt.stream)};
+  const OutboxWindow::Answer answer{
+      .seq = sent->seq,
+      .attempt = sent->attempt,
+      .stream = receipt.stream.empty() ? batches_.stream() : streams_.number_by_name(replier)};
   if (receipt.error) {
     sent->is_refused = true;
     return on_batch_refusal(answer, to_error(*receipt.error, "outbox"));

@@ -13,7 +13,7 @@ namespace pipit {
 
 void Outbox::load_bound(const std::string& record, uint64_t last_seq) {
   const OutboxStore store = find_outbox_store(broker_, status_.account, options_.stream);
-  const std::string life = marks_.name() + ' ' + std::to_string(store.restored_ns) + ' ' +
+  const std::string life = marks_.names().id() + ' ' + std::to_string(store.restored_ns) + ' ' +
                            std::to_string(marks_.restored());
   bound_.set_store(store.folder, store.syncs_always ? life : std::string());
   sent_before_ = bound_.load(record, last_seq);

@@ -137,7 +137,7 @@ size_t Outbox::room_for(const std::string& subject) const {
 
 // True if send() will send `message` directly after `before`.
 bool Outbox::can_follow(const OutboxMessage& message, const OutboxMessage& before) {
-  if (!bound_.allows(message.seq)) return false;
+  if (!may_send(message.seq)) return false;
   if (window_.on_way_bytes() + before.size() >= allowed_on_way_ || marks_.is_overtaken(message) ||
       message.size() + before.id.size() + OutboxMessage::kAddedBytes > room_for(message.subject))
     return false;
@@ -163,7 +163,7 @@ bool Outbox::send(Entry& entry, const std::string& behind) {
     return false;
   }
   update_bound(message.seq);
-  if (!bound_.allows(message.seq)) return false;
+  if (!may_send(message.seq)) return false;
   bound_.note_sent(message.seq);
   std::string headers = own_headers(message, options_.stream, marks_);
   proto::set_header(headers, "Nats-Msg-Id", message.id);
@@ -258,8 +258,9 @@ void Outbox::on_answer(const MessageView& message) {
   const js::PubAckText receipt = js::scan_pub_ack(message.payload);
   if (is_of_stream(receipt)) {
     // The last list has failed, or is older than this stream, which may republish.
-    if (lookup_->hub_lists() && !streams_.has_number(receipt.stream)) wants_list_ = true;
-    answer.stream = streams_.number_by_name(receipt.stream);
+    const std::string stream = ReplyFilter::stream_of(receipt, message.payload);
+    if (lookup_->hub_lists() && !streams_.has_number(stream)) wants_list_ = true;
+    answer.stream = streams_.number_by_name(stream);
     streams_.note_batch_offer(answer.stream, message.payload);
     const Entry* const entry = window_.find(answer.seq);
     lookup_->replies().note_reply(answer.seq, receipt, message.payload);
@@ -373,7 +374,7 @@ void Outbox::on_refusal(const OutboxWindow::Answer& answer, const Error& error) 
     constexpr std::string_view kBefore = "ID: ";
     const size_t at = error.text.find(kBefore);
     const std::string last = at == error.text.npos ? "" : error.text.substr(at + kBefore.size());
-    return window_.refused_behind(answer, last, last.starts_with(marks_.name()), home_.now_ns());
+    return window_.refused_behind(answer, last, marks_.is_own_id(last), home_.now_ns());
   }
   if (error.api_error == kIsInProcess || error.api_code == kTooManyRequests) {
     window_.refused_now(answer);

@@ -65,7 +65,7 @@ void Outbox::on_lookup_failed(const Error& error, int64_t failing_for_ns) {
 void Outbox::settle(const std::string& subject, OutboxMarks::Findings findings) {
   const bool covers_only_sought = findings.covers_only_sought;
   if (std::erase(sought_[subject], bound_.checked_seq()) > 0) {
-    end_bound_check(findings.newest ? marks_.seq_in(*findings.newest) : 0);
+    end_bound_check(findings.newest ? marks_.seq_in(*findings.newest) : findings.related_seq);
     if (sought_[subject].empty()) return;
   }
   marks_.learn(subject, std::move(findings));

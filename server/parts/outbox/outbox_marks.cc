@@ -25,10 +25,17 @@ bool take_mark_part(std::string_view& text, uint64_t& number, int base) {
   return read.ec == std::errc();
 }
 
+std::string_view mark_text_in(std::string_view headers) {
+  const std::string_view id = proto::header_value(headers, "Nats-Msg-Id").value_or("");
+  return proto::header_value(headers, OutboxMarks::kHeader).value_or(id);
+}
+
+std::string_view name_in_mark(std::string_view text) { return text.substr(0, text.find('-')); }
+
 }  // namespace
 
 std::string OutboxMarks::text_of(const Mark& mark) const {
-  std::string text = name_;
+  std::string text = names_.name_of(mark.seq);
   append_mark_part(text, mark.seq, kDecimal);
   append_mark_part(text, mark.time_ms, kShortBase);
   if (mark.refused_to == 0 && mark.open_from == 0) return text;
@@ -40,9 +47,8 @@ std::string OutboxMarks::text_of(const Mark& mark) const {
   return text;
 }
 
-std::optional<OutboxMarks::Mark> OutboxMarks::read(std::string_view text) const {
-  if (!text.starts_with(name_)) return std::nullopt;
-  text.remove_prefix(name_.size());
+std::optional<OutboxMarks::Mark> OutboxMarks::read(std::string_view text) {
+  text.remove_prefix(name_in_mark(text).size());
   Mark mark;
   if (!take_mark_part(text, mark.seq, kDecimal) || !take_mark_part(text, mark.time_ms, kShortBase))
     return std::nullopt;
@@ -55,9 +61,26 @@ std::optional<OutboxMarks::Mark> OutboxMarks::read(std::string_view text) const 
   return mark;
 }
 
+std::optional<OutboxMarks::Mark> OutboxMarks::read_own(std::string_view text) const {
+  const std::optional<Mark> mark = read(text);
+  return mark && name_in_mark(text) == names_.name_of(mark->seq) ? mark : std::nullopt;
+}
+
 std::optional<OutboxMarks::Mark> OutboxMarks::mark_in(std::string_view headers) const {
-  const std::string_view id = proto::header_value(headers, "Nats-Msg-Id").value_or("");
-  return read(proto::header_value(headers, kHeader).value_or(id));
+  return read_own(mark_text_in(headers));
+}
+
+bool OutboxMarks::is_own_id(std::string_view id) const { return read_own(id).has_value(); }
+
+void OutboxMarks::note_foreign(std::string_view headers, Findings& findings) const {
+  const std::string_view text = mark_text_in(headers), name = name_in_mark(text);
+  const std::optional<Mark> mark = read(text);
+  if (!mark) return;
+  if (names_.is_related(name)) findings.related_seq = std::max(findings.related_seq, mark->seq);
+  const uint64_t last_seq = names_.last_seq_of(name);
+  if (last_seq != 0 && last_seq < mark->seq &&
+      last_seq > names_.last_seq_of(name_in_mark(mark_text_in(findings.continued))))
+    findings.continued = headers;
 }
 
 uint64_t OutboxMarks::seq_in(std::string_view headers) const {
@@ -162,6 +185,13 @@ void OutboxMarks::learn(const std::string& subject, Findings findings) {
   if (answers_.size() >= kMostAnswers) answers_.clear();
   Answer& answer =
       answers_[subject] = {{}, std::move(findings.ids), findings.is_complete, findings.has_all_ids};
+  if (!findings.newest && !findings.continued.empty()) {
+    // Its sender had this store's messages up to the end of that name, and different ones afterwards.
+    const std::string_view text = mark_text_in(findings.continued);
+    answer.mark = read(text).value_or(Mark());
+    answer.mark.seq = names_.last_seq_of(name_in_mark(text));
+    answer.has_all_ids = false;
+  }
   if (!findings.newest) return;
   const std::optional<Mark> mark = mark_in(*findings.newest);
   // Another publisher's message may hide those of this outbox.

@@ -6,6 +6,9 @@
 // the message's id: NAME-SEQUENCE-TIME. The time tells messages apart that have one sequence, because the edge's disk was
 // put back to an earlier state.
 //
+// The name depends on the sequence (outbox_names.h). A mark covers the messages of earlier names, too. It is this outbox's own
+// only if its name fits its sequence: any other may come from an edge that runs from a copy of this store.
+//
 // The header kHeader has the mark where the id cannot: if the publisher has given an id, or if messages of the subject were
 // refused and still wait at the edge. It then ends with the range of their sequences, which the mark does not cover.
 //
@@ -25,6 +28,7 @@
 #include <unordered_set>
 #include <utility>
 
+#include "server/jetstream_host/setup/outbox_names.h"
 #include "server/parts/outbox/outbox_message.h"
 
 namespace pipit {
@@ -48,11 +52,14 @@ class OutboxMarks {
     bool has_all_ids = false;                  // the hub has stored no others since then
     // The search has left out older messages of the hub, so the findings apply only to the messages in doubt.
     bool covers_only_sought = false;
+    // For a store that was put back to an earlier state; see note_foreign().
+    std::string continued =
+        {};  // the headers of a message whose name has ended earlier in this store
+    uint64_t related_seq = 0;  // the highest sequence in a mark that may be from this outbox
   };
 
-  // `name` uniquely identifies this outbox, and contains no '-'.
-  explicit OutboxMarks(std::string name = {}) : name_(std::move(name)) {}
-  const std::string& name() const { return name_; }
+  explicit OutboxMarks(OutboxNames names = OutboxNames()) : names_(std::move(names)) {}
+  const OutboxNames& names() const { return names_; }
 
   std::string id_of(const OutboxMessage& message) const;
   // The value of kHeader; empty if the message id is sufficient.
@@ -77,7 +84,10 @@ class OutboxMarks {
 
   // True if these headers have a mark of this outbox.
   bool is_own(std::string_view headers) const { return mark_in(headers).has_value(); }
-  // The sequence in that mark; 0: there is none.
+  bool is_own_id(std::string_view id) const;
+  // Adds what the other marks tell. Those that this outbox wrote after the backup of its store look like another edge's.
+  void note_foreign(std::string_view headers, Findings& findings) const;
+  // The sequence in an own mark; 0: there is none.
   uint64_t seq_in(std::string_view headers) const;
   // For the headers of the hub's newest message on a subject. If its mark does not cover all earlier messages, learn() needs
   // the ids of those that the hub has after the returned sequence.
@@ -117,12 +127,13 @@ class OutboxMarks {
   };
 
   std::string text_of(const Mark& mark) const;
-  std::optional<Mark> read(std::string_view text) const;
+  static std::optional<Mark> read(std::string_view text);
+  std::optional<Mark> read_own(std::string_view text) const;
   std::optional<Mark> mark_in(std::string_view headers) const;
   void close(const OutboxMessage& message);
   void note_refused(const std::string& subject, uint64_t from, uint64_t to);
 
-  std::string name_;
+  OutboxNames names_;
   uint64_t restored_ = 0;
   // These maps are keyed by subject.
   std::map<std::string, Mark> refused_;

@@ -47,6 +47,10 @@ ReplyFilter::Replier ReplyFilter::replier_of(const js::PubAckText& reply, std::s
   return {decode_scanned(reply.stream, text), decode_scanned(js::scan_pub_ack_domain(text), text)};
 }
 
+std::string ReplyFilter::stream_of(const js::PubAckText& reply, std::string_view text) {
+  return decode_scanned(reply.stream, text);
+}
+
 // A sample on one of the stream's own subjects says nothing about mapped subjects.
 bool ReplyFilter::Other::receives_copies() const {
   return is_sample_shared && !stream_covers(subjects, sample_subject);

@@ -54,6 +54,8 @@ class ReplyFilter {
 
   // In all functions, `reply` is the result of scanning `text`.
   static Replier replier_of(const js::PubAckText& reply, std::string_view text);
+  // The stream's name without JSON's escapes.
+  static std::string stream_of(const js::PubAckText& reply, std::string_view text);
 
   // A link to the same domain keeps the list, because the hub may be unable to repeat it during an election.
   void begin_link(const std::string& domain);

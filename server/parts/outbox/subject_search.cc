@@ -47,6 +47,7 @@ void SubjectSearch::note(const StoredMessage& message) {
   if (++messages_ == max_per_subject_) findings_.has_all_ids = false;
   if (!reads_ids_) {
     if (!marks_.is_own(message.headers)) {
+      marks_.note_foreign(message.headers, findings_);
       if (message.headers.size() + message.payload.size() + OutboxMessage::kAddedBytes >
           max_message_)
         unmarked_seq_ = std::max(unmarked_seq_, message.seq);

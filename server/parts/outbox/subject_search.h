@@ -25,7 +25,7 @@ class SubjectSearch {
     uint64_t from = 0, end = 0;
   };
 
-  // As `lowest`: the search ends after step 1, and only Findings::newest is valid.
+  // As `lowest`: the search ends after step 1, and only Findings::newest and related_seq are valid.
   static constexpr uint64_t kNewestOnly = UINT64_MAX;
 
   // `marks` outlives this. `lowest`: no message in doubt has a lower sequence at the hub; 0: unknown.
