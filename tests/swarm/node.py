@@ -52,6 +52,8 @@ class Node:
         self.interruptions = set(INTERRUPTIONS)  # a workload removes those that its guarantee excludes
         self.disk: Disk | None = None
         self.memory_limit_mb = 0  # 0: the seed chooses
+        self.image: Node | None = None  # the node whose disk it gets a copy of; see clone()
+        self.has_name = True  # false omits `server_name`
         self.lives: list[Life] = []
         self.before_stop: list[Callable[[], None]] = []  # for requests that should be in flight at a clean stop
         self.store = folder / "disk"
@@ -64,7 +66,9 @@ class Node:
         self._log_lock = threading.Lock()
         folder.mkdir()
         self.install(binary)
-        self.configure(f'server_name: {name}, listen: "127.0.0.1:{self.port()}", http: "127.0.0.1:{self.port("http")}"')
+        self.configure(f'listen: "127.0.0.1:{self.port()}", http: "127.0.0.1:{self.port("http")}"')
+        # The previous release needs the names of clones.
+        self.configure(lambda: f"server_name: {name}" if self.has_name or self.lives[-1].is_old_release else "")
 
     def port(self, name: str = "client") -> int:
         """Reserves a port on first use. Connections are refused while the server is down."""
@@ -140,6 +144,22 @@ class Node:
         else:
             self._server = ServerProcess(self._program, self._config(str(self.store)), env=env)
         self.server.ready()
+
+    def clone(self) -> None:
+        """Restarts from a copy of the store of `image`. Both have booted, and no client has connected."""
+        image = self.image
+        is_simulated = isinstance(self.server, PowerCutServer)
+        # A simulated disk needs the journal of its files.
+        if not image or (is_simulated and not isinstance(image.server, PowerCutServer)):
+            return
+        for node in (image, self):
+            node.end("stop")
+        shutil.rmtree(self.store / "jetstream")
+        shutil.copytree(image.store / "jetstream", self.store / "jetstream")
+        if is_simulated:
+            shutil.copy(image.server.folder / "disk.journal", self.server.folder)
+        for node in (image, self):
+            node.start()
 
     def start(self) -> None:
         self._begin_life()

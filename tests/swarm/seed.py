@@ -67,6 +67,8 @@ class Seed:
         disturbances = Disturbances(world, self._report)
         for node in world.nodes.values():
             node.boot(world.choices.seed, world.settings.tools)
+        for node in world.nodes.values():
+            node.clone()
         late = [each for each in self._workloads if each.may_start_late and each.chance("late", 25)]
         for workload in self._workloads:
             if workload not in late:

@@ -50,7 +50,9 @@ class Edge(Leaf):
     def __init__(self, world: World, name: str, hub: Node) -> None:
         super().__init__(world, name, hub)
         self.node.configure(f"domain: {name}", "jetstream")
-        self.node.configure("js_ack_fc_v2: true", "feature_flags")
+        self.node.has_name = False
+        # The previous release needs the flag.
+        self.node.configure(lambda: f"js_ack_fc_v2: {self.node.lives[-1].is_old_release}".lower(), "feature_flags")
 
     def forward(self, subject: str) -> None:
         """Adds a subject to the outbox."""
@@ -62,7 +64,7 @@ class Edge(Leaf):
 
 
 class Fleet:
-    """The edges that the workloads of a seed share."""
+    """The edges that the workloads of a seed share. Further edges are clones of the first."""
 
     def __init__(self, world: World) -> None:
         self._world = world
@@ -72,7 +74,9 @@ class Fleet:
         hub = self._world.node() if needs_pipit_hub else choose_hub(self._world, "hub", "main")
         hub.configure("domain: hub", "jetstream")
         if (hub.name, number) not in self._edges:
-            self._edges[hub.name, number] = Edge(self._world, f"edge{len(self._edges) + 1}", hub)
+            added = Edge(self._world, f"edge{len(self._edges) + 1}", hub)
+            added.node.image = next((each.node for each in self._edges.values()), None)
+            self._edges[hub.name, number] = added
         edge = self._edges[hub.name, number]
         workload.uses = workload.uses - {"main"} | {hub.name, edge.node.name}
         return edge
