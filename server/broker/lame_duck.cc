@@ -18,8 +18,10 @@ void LameDuck::begin(Dismiss dismiss, Reactor::Done done) {
   const int64_t duration_ns = reactor_.settings().options.lame_duck_duration_ns;
   const int64_t left_ns = duration_ns > grace_ns ? duration_ns - grace_ns : kNsPerSecond;
   const auto count = static_cast<int64_t>(std::max<size_t>(reactor_.connection_count(), 1));
-  step_ns_ = std::clamp<int64_t>(left_ns / count, kNsPerMs, kNsPerSecond);
-  clients_per_step_ = std::max<size_t>(to_size(count * step_ns_ / left_ns), 1);
+  // Steps are at least a millisecond apart. Their size is rounded up, so that the last one is within the duration.
+  const int64_t per_step = (count * kNsPerMs - 1) / left_ns + 1;
+  step_ns_ = std::clamp<int64_t>(left_ns / count * per_step, kNsPerMs, kNsPerSecond);
+  clients_per_step_ = to_size(per_step);
   due_ns_ = reactor_.after(grace_ns);
   reactor_.timers().arm(timer_, due_ns_);
 }

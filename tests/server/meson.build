@@ -11,6 +11,7 @@ if not only_threads
     'message_sender_test.cc', 'publish_tracer_test.cc', 'reserved_names_test.cc', 'served_subscriptions_test.cc', 'slow_consumer_test.cc',
     'error_cause_test.cc', 'ordered_reader_test.cc', 'pauses_test.cc', 'reactor_rules_test.cc', 'read_receipts_test.cc',
     'closed_connections_test.cc', 'short_turns_test.cc', 'system_time_zone_test.cc',
+    'lame_duck_pace_test.cc',
     'memory_owner_test.cc', 'message_run_test.cc', 'message_trace_test.cc', 'trace_request_test.cc', 'trace_test.cc',
     '../monitor/figures_test.cc')
   if get_option('jetstream')
