@@ -113,6 +113,7 @@ Result<FilesSurvey> survey_files(FileFolder& folder, const std::string& stream, 
   PIPIT_TRY(read_all_files(folder, files, false));
   survey.end_run();
   FilesSurvey& found = survey.result;
+  if (folder.is_purged() && found.last_seq != 0) found.deleted.insert({1, found.last_seq});
   const store::SequenceSet& there = survey.messages;
   constexpr uint64_t kNone = ~uint64_t{0};
   for (uint64_t seq = there.next_present(0); seq != kNone;) {

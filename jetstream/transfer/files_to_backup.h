@@ -20,6 +20,8 @@ class FileFolder {
   // Returns paths relative to the stream's folder.
   virtual std::vector<std::string> names() = 0;
   virtual Result<std::string> read(const std::string& name) = 0;
+  // After names(): true if all messages in the files were purged, so that only their sequences count.
+  virtual bool is_purged() const { return false; }
 };
 
 // The contents of the files, except the messages themselves.

@@ -21,6 +21,7 @@ class EncryptedFiles final : public js::FileFolder {
         secrets_(std::move(secrets)) {}
 
   std::vector<std::string> names() override { return files_.names(); }
+  bool is_purged() const override { return files_.is_purged(); }
   // Errc::denied: no secret fits. Errc::not_built: there is no TLS library to decrypt with.
   Result<std::string> read(const std::string& name) override;
 

@@ -28,7 +28,7 @@ std::string record_line(const NatsStream& stream) {
   if (!stream.fault.empty()) return {};
   proto::Sha256 digest;
   digest.add(stream.full_name());
-  for (const std::string& name : NatsStreamFolder(stream.path, {}).names()) {
+  for (const std::string& name : files_of_stream(stream.path)) {
     const std::streamoff most = significant_tail(name);
     if (most == 0) continue;
     std::ifstream file(stream.path + '/' + name, std::ios::binary | std::ios::ate);

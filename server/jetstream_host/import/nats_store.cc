@@ -23,6 +23,11 @@ namespace {
 
 namespace fs = std::filesystem;
 
+// A purge moves a new block with the last sequence from msgs to __new_msgs__, its key first. Then it renames msgs to __msgs__,
+// and __new_msgs__ to msgs. Older versions rename msgs first, and then write the new block.
+constexpr std::string_view kMessagesFolder = "msgs/", kNewFolder = "__new_msgs__/",
+                           kPurgedFolder = "__msgs__/";
+
 // A range-based loop would throw if the folder is deleted meanwhile.
 std::vector<fs::path> entries_of(const fs::path& folder, std::error_code& error) {
   std::vector<fs::path> paths;
@@ -185,21 +190,55 @@ std::string find_user_of(const std::string& folder, const std::vector<NatsStream
   return {};
 }
 
-std::vector<std::string> NatsStreamFolder::names() {
+std::vector<std::string> files_of_stream(const std::string& path) {
   std::error_code ignored;  // find_nats_streams() has reported it
-  return files_below(system_path(path_), ignored);
+  return files_below(system_path(path), ignored);
 }
 
+std::vector<std::string> NatsStreamFolder::names() {
+  const std::vector<std::string> files = files_of_stream(path_);
+  bool has_new_block = false, has_purged = false, has_sequences = false;
+  for (const std::string& file : files) {
+    has_new_block = has_new_block || (file.starts_with(kNewFolder) && file.ends_with(".blk"));
+    has_purged = has_purged || file.starts_with(kPurgedFolder);
+    has_sequences = has_sequences ||
+                    (file.starts_with(kMessagesFolder) && !file.ends_with(".key") &&
+                     net::file_status(path_ + '/' + file).value_or(net::FileStatus()).size > 0);
+  }
+  messages_ = has_new_block                  ? kNewFolder
+              : has_purged && !has_sequences ? kPurgedFolder
+                                             : kMessagesFolder;
+  std::vector<std::string> names;
+  for (const std::string& file : files) {
+    if (!file.starts_with(messages_)) {
+      if (!file.starts_with(kMessagesFolder) && !file.starts_with(kNewFolder) &&
+          !file.starts_with(kPurgedFolder))
+        names.push_back(file);
+      continue;
+    }
+    const std::string name = file.substr(messages_.size());
+    // The new block of a purge that has moved only its key is left out, and the purge with it.
+    const std::string moved_key = std::string(kNewFolder) + name.substr(0, name.find('.')) + ".key";
+    if (has_new_block || !std::ranges::binary_search(files, moved_key))
+      names.push_back(std::string(kMessagesFolder) + name);
+  }
+  return names;
+}
+
+bool NatsStreamFolder::is_purged() const { return messages_ == kPurgedFolder; }
+
 Result<std::string> NatsStreamFolder::read(const std::string& name) {
-  std::ifstream file(path_ + '/' + name, std::ios::binary | std::ios::ate);
+  std::string path = path_ + '/' + name;
+  if (name.starts_with(kMessagesFolder))
+    path.replace(path_.size() + 1, kMessagesFolder.size(), messages_);
+  std::ifstream file(path, std::ios::binary | std::ios::ate);
   const auto size = static_cast<std::streamoff>(file.tellg());
   const auto failed = [&] {
-    return Error{Errc::io, errno, "import",
-                 path_ + '/' + name + " cannot be read: " + std::strerror(errno)};
+    return Error{Errc::io, errno, "import", path + " cannot be read: " + std::strerror(errno)};
   };
   if (!file || size < 0) return failed();
   if (static_cast<uint64_t>(size) > js::archive::kBlockMost)
-    return Error{Errc::io, 0, "import", path_ + '/' + name + " is larger than any block"};
+    return Error{Errc::io, 0, "import", path + " is larger than any block"};
   std::string content(static_cast<size_t>(size), '\0');
   file.seekg(0);
   if (!file.read(content.data(), std::ssize(content))) return failed();

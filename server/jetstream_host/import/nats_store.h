@@ -5,6 +5,7 @@
 #include <cstdint>
 #include <functional>
 #include <string>
+#include <string_view>
 #include <vector>
 
 #include "jetstream/transfer/files_to_backup.h"
@@ -32,6 +33,10 @@ std::vector<NatsStream> find_nats_streams(const std::string& folder);
 // Empty if none is found.
 std::string find_user_of(const std::string& folder, const std::vector<NatsStream>& streams);
 
+// The paths of all files in the folder of a stream, relative to it and sorted.
+std::vector<std::string> files_of_stream(const std::string& path);
+
+// A stream's files. If nats-server was killed during a purge, they appear as its next start would arrange them.
 class NatsStreamFolder final : public js::FileFolder {
  public:
   // `on_read` receives the number of bytes read.
@@ -40,10 +45,12 @@ class NatsStreamFolder final : public js::FileFolder {
 
   std::vector<std::string> names() override;
   Result<std::string> read(const std::string& name) override;
+  bool is_purged() const override;
 
  private:
   const std::string path_;
   const std::function<void(uint64_t)> on_read_;
+  std::string_view messages_ = "msgs/";  // the folder that appears as msgs; names() chooses it
 };
 
 }  // namespace pipit

@@ -4,7 +4,10 @@
     import_test.py PIPIT
 """
 import hashlib
+import json
 import os
+import shutil
+import signal
 import subprocess
 import sys
 from functools import partial
@@ -348,11 +351,70 @@ def refused(genuine, pipit):
         check("found no nats-server streams" in said, said)
 
 
+def killed_during_a_purge(genuine, pipit, secret):
+    """Each stream has the folders that a kill leaves at one moment of a purge."""
+    def moved_block(folder, old):
+        (folder / "msgs").rename(folder / "__new_msgs__")
+        old.rename(folder / "msgs")
+
+    def between_renames(folder, old):
+        (folder / "msgs").rename(folder / "__new_msgs__")
+        old.rename(folder / "__msgs__")
+
+    def before_the_new_block(folder, old):  # of older versions
+        shutil.rmtree(folder / "msgs")
+        old.rename(folder / "__msgs__")
+
+    def moved_key(folder, old):
+        (folder / "__new_msgs__").mkdir()
+        (folder / "__new_msgs__/99.key").write_bytes(b"key")
+        (old / "99.blk").write_bytes(b"encrypted" * 9)
+        shutil.rmtree(folder / "msgs")
+        old.rename(folder / "msgs")
+
+    def finished(folder, old):
+        old.rename(folder / "__msgs__")
+
+    moments = {each.__name__: each for each in (moved_block, between_renames, before_the_new_block, moved_key, finished)}
+    config = CONFIG.replace("jetstream {", f'jetstream {{ key: "{secret}", ') if secret else CONFIG
+    with ServerProcess(genuine, config) as old, ServerProcess(pipit, CONFIG) as new:
+        new.ready()
+        new.stop()
+        folders = old.folder / "js/jetstream/$G/streams"
+        with NatsClient(old.ready().port()) as client:
+            for name in moments:
+                api(client, f"STREAM.CREATE.{name}", name=name)
+                for _ in range(10):
+                    client.request(name, "old")
+        old.stop()
+        for name in moments:
+            shutil.copytree(folders / name / "msgs", old.folder / name)
+        old.launch()
+        with NatsClient(old.ready().port()) as client:
+            for name in moments:
+                api(client, f"STREAM.PURGE.{name}")
+        old.stop(signal.SIGKILL)
+        for name, arrange in moments.items():
+            shutil.rmtree(folders / name / "__msgs__", ignore_errors=True)
+            arrange(folders / name, old.folder / name)
+        status, said = run_import(pipit, old.folder / "js", new.folder / "js", PIPIT_IMPORT_KEY=secret)
+        check(status == 0 and "damage" not in said, status, said)
+        new.launch()
+        with NatsClient(new.ready().port()) as client:
+            for name in moments:
+                messages = api(client, f"STREAM.INFO.{name}")["state"]["messages"]
+                equal((name, messages, json.loads(client.request(name, "new").data)["seq"]),
+                      (name, 10 if name == "moved_key" else 0, 11))
+
+
 def main():
     pipit = os.path.realpath(sys.argv[1])
     cases = [(f"from {each}", partial(streams, each, pipit)) for each in SERVERS]
     cases += [(f"encrypted by {cipher} of {each}", partial(sealed, each, pipit, cipher))
               for each, cipher in zip(SERVERS * 2, ("chacha", "aes", "aes", "chacha"))]
+    cases += [(f"{each} was killed during a purge{', encrypted' * bool(secret)}",
+               partial(killed_during_a_purge, each, pipit, secret))
+              for each in SERVERS for secret in ("", "a secret")]
     tap(cases + [("accounts of an operator", partial(by_operator, SERVERS[0], pipit)),
                  ("a second import brings what is new", partial(rehearsed, SERVERS[0], pipit)),
                  ("a second import notices other changes", partial(changed_without_messages, SERVERS[0], pipit)),
