@@ -98,6 +98,7 @@ bool DiskReserve::use() {
   const uint64_t room = has_reserve ? 0 : room_bytes();
   if ((has_reserve || room > 0) && free_file(vfs_, has_reserve ? kReserveName : kRoomName)) {
     is_reserve_short_ = true;
+    if (!has_reserve) has_unsynced_removal_ = true;
     room_owed_ = std::max(room_owed_, room);
     return true;
   }
@@ -161,14 +162,31 @@ Result<void> DiskReserve::finish_copy(File& file, uint64_t size) {
 
 // An erasure must not find the name missing while a power failure could still bring the file back.
 void DiskReserve::drop_spare() {
-  if (vfs_.remove(kSpareName)) (void)vfs_.sync_names();
+  if (vfs_.remove(kSpareName) && !vfs_.sync_names()) has_unsynced_removal_ = true;
+}
+
+void DiskReserve::discard(const std::string& name) {
+  if (const auto removed = vfs_.remove(name); !removed && removed.error().sys_errno != ENOENT) {
+    const std::lock_guard lock(lending_);
+    undeleted_.push_back(name);
+  }
+  has_unsynced_removal_ = true;
 }
 
 Result<void> DiskReserve::wipe() {
-  if (auto removed = vfs_.remove(kSpareName); removed)
-    PIPIT_TRY(vfs_.sync_names());
-  else if (removed.error().sys_errno != ENOENT)
-    return removed;
+  const auto remove = [this](std::string_view name) -> Result<void> {
+    auto removed = vfs_.remove(name);
+    if (removed) has_unsynced_removal_ = true;
+    return removed || removed.error().sys_errno != ENOENT ? removed : Result<void>();
+  };
+  PIPIT_TRY(remove(kSpareName));
+  for (const std::lock_guard lock(lending_); !undeleted_.empty(); undeleted_.pop_back())
+    PIPIT_TRY(remove(undeleted_.back()));
+  if (has_unsynced_removal_.exchange(false))
+    if (auto synced = vfs_.sync_names(); !synced) {
+      has_unsynced_removal_ = true;
+      return synced;
+    }
   if (is_room_wiped_) return {};
   auto room = vfs_.open(kRoomName, Vfs::Mode::existing);
   if (!room && room.error().sys_errno != ENOENT) return room.take_error();
@@ -196,21 +214,25 @@ void DiskReserve::recycle(std::vector<std::string> names) {
   if (!is_tight() && !lacks_room) {
     for (const std::string& name : names) {
       if (sizes_.has_limit) shorten_to(name, sizes_.segment());
-      (void)vfs_.rename(name, kSpareName);
+      if (!vfs_.rename(name, kSpareName)) discard(name);
     }
     return;
   }
+  const auto free_segment = [this](const std::string& name) {
+    if (!free_file(vfs_, name)) discard(name);
+  };
+  if (!names.empty()) has_unsynced_removal_ = true;
   std::string room;
   uint64_t most = size_of_file(vfs_, kRoomName);
   if (most >= wanted) take_spare(names);
   for (const std::string& name : names) {
     const uint64_t size = size_of_file(vfs_, name);
     if (size <= most || most >= wanted) {
-      (void)free_file(vfs_, name);
+      free_segment(name);
       continue;
     }
     most = size;
-    if (!room.empty()) (void)free_file(vfs_, room);
+    if (!room.empty()) free_segment(room);
     room = name;
   }
   if (!room.empty()) (void)free_file(vfs_, kRoomName);
@@ -222,7 +244,10 @@ void DiskReserve::recycle(std::vector<std::string> names) {
   };
   cut(wanted);
   if (is_reserve_short_ && !room.empty()) cut(most - std::min(most, reserve_bytes()));
-  if (!room.empty() && vfs_.rename(room, kRoomName)) is_room_wiped_ = false;
+  if (!room.empty() && vfs_.rename(room, kRoomName))
+    is_room_wiped_ = false;
+  else if (!room.empty())
+    discard(room);
   // `room` grows into the freed space, which some file systems only return with the next sync.
   if (most < wanted || is_reserve_short_) (void)vfs_.sync_names();
   restore();

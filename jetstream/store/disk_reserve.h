@@ -73,9 +73,11 @@ class DiskReserve {
   // [turn] Deletes released files, but may keep one as `spare`, or to replace a smaller `room`.
   void recycle(std::vector<std::string> names);
   void drop_spare();  // [turn]
+  // Deletes a file that has records. It neither waits for a sync nor reports a failure, because wipe() makes up for both.
+  void discard(const std::string& name);
   // [turn] False if `room` may still have the records of a released segment.
   bool is_room_wiped() const { return is_room_wiped_; }
-  // [turn] Durably removes the records of released segments from `spare` and `room`.
+  // [turn] Durably removes the records of released segments and abandoned copies: `spare`, `room` and the deleted files.
   Result<void> wipe();
 
  private:
@@ -95,6 +97,9 @@ class DiskReserve {
   bool is_lent_ = false;    // from use() until restore()
   uint64_t room_owed_ = 0;  // the size to which `room` must regrow after use; 0: none
   bool is_room_wiped_ = false;
+  // A power failure could restore a deleted file. That includes those which an earlier process has deleted.
+  std::atomic<bool> has_unsynced_removal_{true};
+  std::vector<std::string> undeleted_;  // by discard(); guarded by `lending_`
 };
 
 }  // namespace pipit::js::store

@@ -1,6 +1,7 @@
 // How a FileStore removes an erased message from all of its files. Besides the message's own record, these may have it:
 //
 //   the copy of a segment that tidy() is writing      is revoked, and tidy() drops it
+//   dropped copies and other deleted segments         stay deleted once the folder is synced
 //   the sources of a copy, until they are released    have the record overwritten that their index names
 //   released segments with damage                     are searched, and the record is overwritten
 //   segments that the start has set aside             are searched, too, but never removed

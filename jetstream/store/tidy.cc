@@ -248,7 +248,7 @@ void FileStore::drop_copy(const SegmentCopy& rewrite) {
     turn.lock();
     reserve_.recycle({name});
   } else {
-    (void)vfs_.remove(name);
+    reserve_.discard(name);
   }
   (void)vfs_.remove(SegmentFiles::index_name(rewrite.segment->id));
   std::shared_ptr<RevocableFile> file;  // closed without the lock, which may free many blocks

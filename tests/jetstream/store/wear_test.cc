@@ -225,6 +225,32 @@ TEST_CASE_FIXTURE(Interleaved, "an erasure takes back the copy that is being wri
   check_the_rest();
 }
 
+TEST_CASE_FIXTURE(Interleaved,
+                  "a power cut does not bring an erased message back in a dropped copy") {
+  // The first erasure syncs the folder in any case.
+  REQUIRE(store->remove(other, {1, 1}, true).ok());
+  settle();
+  bool is_requested = false;
+  // The erasure arrives during the copy, and is written after the copy was dropped.
+  vfs.before_change = [&] {
+    if (holders() == 2 && !std::exchange(is_requested, true))
+      REQUIRE(store->remove(id, {kSecretSeq, kSecretSeq}, true).ok());
+  };
+  while (!is_requested && store->tidy()) {
+  }
+  vfs.before_change = {};
+  REQUIRE(is_requested);
+  settle();
+  CHECK_FALSE(store->erase_fault().has_value());
+  for (uint64_t seed = 0; seed < 20; ++seed) {
+    SimVfs after(vfs, seed);
+    after.power_cut();
+    for (const std::string& name : after.names())
+      CHECK_MESSAGE(after.bytes(name).find(kSecret) == std::string::npos, name);
+  }
+  check_the_rest();
+}
+
 TEST_CASE_FIXTURE(Interleaved, "an erasure that the disk fails is reported, and completed later") {
   tidy();
   REQUIRE(store->remove(id, {kSecretSeq, kSecretSeq}, true).ok());
@@ -239,6 +265,19 @@ TEST_CASE_FIXTURE(Interleaved, "an erasure that the disk fails is reported, and 
   store->check_place();
   CHECK_FALSE(store->erase_fault().has_value());
   check_the_rest();
+}
+
+TEST_CASE("the wipe before an erasure repeats a deletion that has failed") {
+  SimVfs vfs(1);
+  DiskReserve reserve(vfs, {});
+  REQUIRE(vfs.open("copy", Vfs::Mode::create).ok());
+  REQUIRE(vfs.sync_names().ok());
+  vfs.strike(vfs.calls() + 1, SimVfs::Fault::io);
+  reserve.discard("copy");
+  REQUIRE(vfs.names().size() == 1);
+  REQUIRE(reserve.wipe().ok());
+  vfs.power_cut();
+  CHECK(vfs.names().empty());
 }
 
 }  // namespace
