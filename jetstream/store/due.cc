@@ -33,7 +33,7 @@ Result<void> State::settle_age(const Stream& stream, Part& part, Patience patien
   return {};
 }
 
-// Moves the part's cursor to the time of the first message that expires by itself.
+// Moves the part's cursor to the first message that expires by itself.
 Result<void> State::settle_expiry(const Stream& stream, Part& part, Patience patience) {
   if (part.expiry_ns == kNeverExpires) return {};
   if (part.live == 0) {
@@ -42,7 +42,7 @@ Result<void> State::settle_expiry(const Stream& stream, Part& part, Patience pat
   }
   auto index = this->index(part, stream.id, patience);
   if (!index) return index.take_error();
-  for (ExpiryRow from{part.expiry_ns};; ++from.entry) {
+  for (ExpiryRow from{part.expiry_ns, part.expiry_entry};; ++from.entry) {
     auto row = index.value()->expiry_from(from);
     if (!row) return row.take_error();
     if (!row.value()) break;
@@ -50,6 +50,7 @@ Result<void> State::settle_expiry(const Stream& stream, Part& part, Patience pat
     auto entry = index.value()->entry(from.entry);
     if (!entry) return entry.take_error();
     part.expiry_ns = from.expires_ns;
+    part.expiry_entry = from.entry;
     if (!part.gone.contains(entry.value().seq)) return {};
   }
   part.expiry_ns = kNeverExpires;
@@ -93,7 +94,8 @@ Result<std::vector<Due>> State::due(Stream& stream, int64_t now_ns, size_t limit
     }
     const size_t by_age = due.size();
     const uint64_t aged_through = by_age > before ? due.back().seq : 0;
-    for (ExpiryRow from{part.expiry_ns}; expired && due.size() < limit; ++from.entry) {
+    for (ExpiryRow from{part.expiry_ns, part.expiry_entry}; expired && due.size() < limit;
+         ++from.entry) {
       auto row = index.value()->expiry_from(from);
       if (!row) return row.take_error();
       if (!row.value() || row.value()->expires_ns > now_ns) break;

@@ -201,15 +201,22 @@ class IndexFile::DiskIndex final : public Index {
   }
 
   Result<std::optional<ExpiryRow>> expiry_from(ExpiryRow from) override {
-    auto at = partition(part().expiries, [&](uint32_t number) -> Result<bool> {
-      auto row = item<ExpiryRow>(kExpiries, number);
-      if (!row) return row.take_error();
-      return row.value() < from;
-    });
-    if (!at) return at.take_error();
-    if (at.value() >= part().expiries) return std::optional<ExpiryRow>();
-    auto row = item<ExpiryRow>(kExpiries, at.value());
+    // A walk asks for the row after the last one, which needs no search.
+    if (next_expiry_ == 0 || from < after_expiry_ || after_expiry_ < from) {
+      auto at = partition(part().expiries, [&](uint32_t number) -> Result<bool> {
+        auto row = item<ExpiryRow>(kExpiries, number);
+        if (!row) return row.take_error();
+        return row.value() < from;
+      });
+      if (!at) return at.take_error();
+      next_expiry_ = at.value();
+    }
+    const uint32_t number = std::exchange(next_expiry_, 0);
+    if (number >= part().expiries) return std::optional<ExpiryRow>();
+    auto row = item<ExpiryRow>(kExpiries, number);
     if (!row) return row.take_error();
+    after_expiry_ = {row.value().expires_ns, row.value().entry + 1};
+    next_expiry_ = number + 1;
     return std::optional(row.value());
   }
 
@@ -442,6 +449,8 @@ class IndexFile::DiskIndex final : public Index {
   SharedContents contents_;
   const size_t place_;  // of its part
   const Patience patience_;
+  ExpiryRow after_expiry_;    // directly after the row that expiry_from() has returned last
+  uint32_t next_expiry_ = 0;  // the number of the next row; 0: not known
 };
 
 Result<std::shared_ptr<IndexFile>> IndexFile::open(std::shared_ptr<File> file, uint64_t segment,

@@ -64,7 +64,11 @@ Result<Receipt> FileStore::put_removals(Stream& stream, const std::vector<Sequen
     record.erases = erase;
     record.evicts = in_favour_of;
     const uint64_t before = stream.messages;
-    auto put = this->put(record, erases, nullptr, false, patience);
+    // The write_out() that its message awaits covers this record, too. Otherwise each rollup would wake the store's thread.
+    const bool more_comes = in_favour_of != 0 && !pending_.empty() && !pending_.back().told &&
+                            !pending_.back().in_flight;
+    Batch& batch = batch_for(record.most_size(), false, more_comes);
+    auto put = this->put(record, erases, &batch, false, patience);
     if (!put) return put;
     receipt.seq += before - stream.messages;
     receipt.ticket = receipt.through = put.value().ticket;

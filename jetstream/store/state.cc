@@ -32,6 +32,7 @@ void Part::forget_cursors() {
   age_seq = 0;
   age_ns = kUnknown;
   expiry_ns = kUnknown;
+  expiry_entry = 0;
 }
 
 void Part::take(SequenceRange range, bool under_way) {
@@ -140,8 +141,10 @@ void State::append(Stream& stream, const Record& record, uint64_t offset, bool b
   if (body_good && record.id)
     part.segment->ids_until_ns = std::max(part.segment->ids_until_ns,
                                           later(record.ts_ns, stream.settings.duplicate_window_ns));
-  if (body_good && record.expires_ns != 0)
-    part.expiry_ns = std::min(part.expiry_ns, record.expires_ns);
+  if (body_good && record.expires_ns != 0 && record.expires_ns < part.expiry_ns) {
+    part.expiry_ns = record.expires_ns;
+    part.expiry_entry = 0;
+  }
   if (record.expires_ns != kNeverExpires && part.age_ns == kNeverExpires) {
     part.age_seq = record.seq;
     part.age_ns = record.ts_ns;

@@ -108,10 +108,11 @@ struct Part {
   int64_t newest_ns = kUnknown;  // no message of it is younger
   // Where due() goes on. All that max_age can remove is at `age_seq` or behind it, and at the time
   // `age_ns` (kUnknown: to be read; kNeverExpires: there is none). Nothing that is there expires
-  // before `expiry_ns`; kNeverExpires: nothing does.
+  // before `expiry_ns` (kNeverExpires: nothing does), nor at that time with an entry number below `expiry_entry`.
   uint64_t age_seq = 0;
   int64_t age_ns = kNeverExpires;
   int64_t expiry_ns = kNeverExpires;
+  uint32_t expiry_entry = 0;
 
   void forget_cursors();
   // True if its filter knows that it has no message of the subject with this hash_subject().

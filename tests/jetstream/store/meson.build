@@ -9,7 +9,7 @@ if not only_threads
     'committed_test.cc', 'compression_test.cc', 'flash_test.cc', 'running_counts_test.cc', 'segment_life_test.cc',
     'record_test.cc', 'recovery_test.cc', 'scrub_test.cc', 'sequence_set_test.cc', 'snapshot_test.cc',
     'store_contract_test.cc', 'wear_test.cc', 'failures_test.cc', 'salvage_test.cc', 'compaction_test.cc',
-    'torn_write_test.cc', 'clean_prefix_test.cc')
+    'torn_write_test.cc', 'clean_prefix_test.cc', 'due_test.cc')
 endif
 store_test = executable('store_test', store_test_files,
   include_directories: build_root, dependencies: [store, sim_disk, test_support, test_main],
