@@ -95,6 +95,29 @@ def case_expired_retained_messages_make_room():
         equal(payloads(hub.waiting()), [b"new", b"kept"])
 
 
+def case_retained_messages_that_expire_together_leave_the_store():
+    with Home() as home:
+        hub = home.device(version=5)
+        for number in range(1500):  # one step takes 512
+            hub.publish(f"job/{number}", "x", retain=True, properties=[(EXPIRY, 2)])
+        hub.publish("job/stays", "kept", qos=1, retain=True)
+        wait_until(lambda: home.stored("$MQTT_rmsgs") == 1)
+
+
+def case_wills_that_fall_due_together_are_each_published_once():
+    count = 150  # one step takes 128
+    with Home() as home:
+        for number in range(count):
+            home.keeper(f"lamp{number}", 5, will=Message("will", b"%d" % number, 1), will_properties=[(0x18, 3600)]).vanish()
+        with home.program() as program:
+            program.subscribe("will")
+            home.reload("mqtt {", "mqtt { max_absent_sessions: 0\n")
+            equal(sorted(int(program.next().data) for _ in range(count)), list(range(count)))
+            wait_until(lambda: home.stored("$MQTT_sess") == 0)
+            program.publish("will", "end")
+            equal(program.next().data, b"end")
+
+
 def case_the_figures_of_the_server_leave_the_limits_of_retained_messages_to_clients():
     with Home("max_retained_messages: 2, max_retained_bytes: 1500") as home:
         watcher, sensor = home.device(), home.device()

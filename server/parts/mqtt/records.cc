@@ -429,9 +429,10 @@ void Records::remove_retained(JsApiClient& api, const std::shared_ptr<StoredPubl
             });
 }
 
-void Records::rewrite_retained(JsApiClient& api, std::string subject) {
+void Records::rewrite_retained(JsApiClient& api, std::string subject, Done done) {
   const auto publish = std::make_shared<StoredPublish>();
   publish->subject = std::move(subject);
+  publish->done = std::move(done);
   publish->to_retained = publish->insists = true;
   store(api, publish);
 }

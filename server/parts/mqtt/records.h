@@ -135,8 +135,8 @@ class Records {
                                std::string_view payload, const Retained::Limits& limits);
   // [any thread] The same for a message that a NATS client or a link has just published to that stream.
   Retained::Kept set_retained(const proto::Message& message, const MqttOptions& options);
-  // Makes $MQTT_rmsgs agree with Retained for this subject.
-  void rewrite_retained(JsApiClient& api, std::string subject);
+  // Makes $MQTT_rmsgs agree with Retained for this subject. `done` is as in StoredPublish.
+  void rewrite_retained(JsApiClient& api, std::string subject, Done done = nullptr);
   // Removes a deletion marker from $MQTT_rmsgs.
   static void drop_marker(JsApiClient& api, uint64_t seq);
 

@@ -27,6 +27,8 @@ namespace {
 constexpr int64_t kQueuesEveryNs = 2 * kNsPerSecond, kFiguresEveryNs = 10 * kNsPerSecond;
 // How many messages of a queue are dropped at a time.
 constexpr uint64_t kDroppedAtOnce = 50'000;
+// The work of one turn.
+constexpr size_t kSessionsAtOnce = 128, kExpiredAtOnce = 512;
 
 }  // namespace
 
@@ -141,33 +143,65 @@ void SessionMaintenance::tend_sessions() {
         "that have been offline longest, starting with " +
             proto::quoted(due.to_drop.back()->client_id) + ", account " + account_.name);
   had_surplus_ = due.surplus > 0;
-  for (const auto& session : due.to_drop) {
+  const bool is_running = !due_sessions_.empty();
+  for (auto& session : due.to_drop) {
     session->expiry_s = 0;
     shortened_.erase(session->consumer);
-    realm_.publish_will(*api_, *session);
+    due_sessions_.push_back(std::move(session));
   }
-  for (const auto& session : due.to_save)
-    if (session->will() != nullptr && session->will()->due_ns <= reactor_->now_ns())
-      realm_.publish_will(*api_, *session);
-  std::vector<std::shared_ptr<Session>>& all = due.to_drop;
-  all.insert(all.end(), due.to_save.begin(), due.to_save.end());
-  if (all.empty()) return;
+  for (auto& session : due.to_save) due_sessions_.push_back(std::move(session));
+  if (!is_running) continue_sessions();
+}
+
+void SessionMaintenance::continue_sessions() {
+  const size_t end = std::min(finished_sessions_ + kSessionsAtOnce, due_sessions_.size());
+  if (end == finished_sessions_) {
+    due_sessions_ = std::vector<std::shared_ptr<Session>>();
+    finished_sessions_ = 0;
+    return;
+  }
+  for (size_t i = finished_sessions_; i < end; ++i) {
+    Session& session = *due_sessions_[i];
+    if (session.expiry_s == 0 ||
+        (session.will() != nullptr && session.will()->due_ns <= reactor_->now_ns()))
+      realm_.publish_will(*api_, session);
+  }
   // Remove a will from the record only after the streams have it, so that a crash cannot lose it.
-  api_->after_publishes([this, taken = std::move(all)] {
-    for (const auto& session : taken) {
+  api_->after_publishes([this, end] {
+    while (finished_sessions_ < end) {
+      const std::shared_ptr<Session> session = std::move(due_sessions_[finished_sessions_++]);
       const auto open =
           std::make_shared<OpenSession>(realm_, *reactor_, Sessions::kServer, session);
       if (session->expiry_s != 0) open->save(nullptr);
       open->end();
     }
+    continue_sessions();
   });
 }
 
 void SessionMaintenance::expire_retained() {
-  constexpr size_t kAtOnce = 5000;
-  if (realm_.is_loading()) return;  // the disk would keep them
-  for (std::string& subject : realm_.retained().remove_expired(unix_time_ms(), kAtOnce))
-    realm_.records().rewrite_retained(*api_, std::move(subject));
+  if (realm_.is_loading() || expires_retained_) return;  // while loading, the disk would keep them
+  std::vector<std::string> subjects =
+      realm_.retained().remove_expired(unix_time_ms(), kExpiredAtOnce);
+  expires_retained_ = subjects.size() == kExpiredAtOnce;
+  for (std::string& subject : subjects) {
+    Records::Done done;
+    if (expires_retained_ && &subject == &subjects.back())
+      done = [this](const Result<void>&) {
+        if (api_ != nullptr) api_->later([this] { continue_retained(); });
+      };
+    realm_.records().rewrite_retained(*api_, std::move(subject), std::move(done));
+  }
+}
+
+// Each expiry ends with an API request that deletes its marker. These must not pile up, so a request behind them resumes the work.
+void SessionMaintenance::continue_retained() {
+  const auto resume = [this](const Result<void>&) {
+    expires_retained_ = false;
+    if (api_ != nullptr) expire_retained();
+  };
+  if (api_->calls() <= kExpiredAtOnce) return resume({});
+  api_->call(js::api::stream_info("$MQTT_rmsgs"), resume);
 }
 
 void SessionMaintenance::look_at_queues([[maybe_unused]] bool full) {
@@ -283,12 +317,13 @@ void SessionMaintenance::shorten_next() {
   }
 }
 
-void SessionMaintenance::finish_shortening() {
-  api_->after_publishes([this] {
+void SessionMaintenance::finish_shortening(uint64_t left) {
+  api_->after_publishes([this, left] {
     if (const Sessions::Client& client = to_shorten_.back().client; client.is_absent)
       realm_.sessions().release(client.id, Sessions::kServer, nullptr, reactor_->now_ns());
     realm_.permission_updates().apply_to(*reactor_, to_shorten_.back().client.id);
-    to_shorten_.pop_back();
+    to_shorten_.back().count = left;
+    if (left == 0) to_shorten_.pop_back();
     shorten_next();
   });
 }
@@ -328,7 +363,7 @@ void SessionMaintenance::shorten(const std::string& queue, uint64_t count) {
     for (size_t i = 0; i < known; ++i)
       realm_.queues().acknowledge(*api_, queue, sent[i].stream_seq);
     dropped_.fetch_add(known, std::memory_order_relaxed);
-    if (count > known) return drop_next(queue, std::min(count - known, kDroppedAtOnce));
+    if (count > known) return drop_next(queue, count - known);
     finish_shortening();
   });
 }
@@ -339,8 +374,11 @@ void SessionMaintenance::drop_next(const std::string& queue, uint64_t count) {
     api_->later([this, ack = std::string(message.reply)] { api_->publish(ack, {}, {}); });
     return true;
   };
-  api_->pull({std::string(kQueueStream), queue, static_cast<int64_t>(count), 10 * kNsPerSecond,
-              drop, [this](const Result<bool>&) { finish_shortening(); }});
+  const uint64_t step = std::min(count, kDroppedAtOnce);
+  api_->pull({std::string(kQueueStream), queue, static_cast<int64_t>(step), 10 * kNsPerSecond, drop,
+              [this, left = count - step](const Result<bool>& is_drained) {
+                finish_shortening(is_drained.value_or(true) ? 0 : left);
+              }});
 }
 
 void SessionMaintenance::tell_figures() {

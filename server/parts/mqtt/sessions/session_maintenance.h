@@ -7,6 +7,7 @@
 #include <cstdint>
 #include <functional>
 #include <map>
+#include <memory>
 #include <mutex>
 #include <set>
 #include <string>
@@ -62,12 +63,15 @@ class SessionMaintenance {
   void remake_streams();
   void finish_remake(std::string_view stream, const Result<void>& result);
   void tend_sessions();
+  void continue_sessions();
   void expire_retained();
+  void continue_retained();
   // `full` is true if the store has rejected a write for lack of space.
   void look_at_queues(bool full);
   void shorten_all(const std::vector<LongQueue>& queues, bool full, int64_t began_ns);
   void shorten_next();
-  void finish_shortening();
+  // `left` more messages of the queue are to be dropped, unless its client has returned.
+  void finish_shortening(uint64_t left = 0);
   void shorten(const std::string& queue, uint64_t count);
   void drop_next(const std::string& queue, uint64_t count);
   void tell_overflows();
@@ -97,6 +101,10 @@ class SessionMaintenance {
   std::pair<uint64_t, int64_t> looked_at_;  // the last sequence and max_queued_messages then
   int64_t clock_offset_ns_ = 0;             // by which the stored wills are dated
   std::set<std::string> failures_;          // the names reported to Incidents
+  // The sessions that the server holds for their wills, their deletion or a save, and how many of them are finished.
+  std::vector<std::shared_ptr<Session>> due_sessions_;
+  size_t finished_sessions_ = 0;
+  bool expires_retained_ = false;  // more retained messages have expired, and wait for the store
   bool had_surplus_ = false;
   bool is_remaking_ = false, remake_failed_ = false;
   bool awaits_saves_ = false;  // a stream was recreated, and some sessions may be outdated
