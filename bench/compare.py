@@ -12,7 +12,7 @@
 
 Without a build: PYTHONPATH=. python3 bench/compare.py. The pages are docs/PERFORMANCE.md with docs/delay.svg, the
 headline of README.md, and bench/GOALS.md.
-nats-server is the one in $NATS_SERVER, else the first on PATH; some scenarios need 2.10 or newer.
+nats-server is the one in $NATS_SERVER, else the first on PATH; some scenarios need 2.12 or newer.
 Exit code 1 if Pipit failed, lost or reordered anything; a goal that was missed is only reported.
 """
 
@@ -41,7 +41,8 @@ from bench.report import (
     write_storage,
     write_unpinned,
 )
-from bench.scenarios import BY_NAME, DISK_SHAPES, FLOOR, MOSQUITTO, NATS, PIPIT, SCENARIOS, SOURCES, Scenario
+from bench.scenarios import BY_NAME, DISK_SHAPES, FLOOR, MOSQUITTO, NATS, PIPIT, SCENARIOS, SCHEDULES, SOURCES, Scenario
+from bench.schedules import due_together
 from bench.servers import (
     GENERATOR_CORE,
     SERVER_CORE,
@@ -121,6 +122,8 @@ class Bench:
                 return disk_bytes(started, scenario.name, count)
             if scenario.plan == SOURCES:
                 return {"count": count} | many_sources(started, count)
+            if scenario.name == SCHEDULES:
+                return {"count": count} | due_together(started, count)
             if aged := AGING.get(scenario.plan or scenario.name):
                 return {"count": count} | aged(started, count)
             ports = started.ports
@@ -243,8 +246,8 @@ def main() -> int:
         scenarios = chosen(arguments, figures)
     except ValueError as error:
         parser.error(str(error))
-    is_aging = all((scenario.plan or scenario.name) in AGING for scenario in scenarios)
-    generator = () if arguments.storage or is_aging else (FLOOR,)
+    is_python = all((scenario.plan or scenario.name) in (*AGING, SCHEDULES) for scenario in scenarios)
+    generator = () if arguments.storage or is_python else (FLOOR,)
     for server in sorted({server for scenario in scenarios for server in (*scenario.servers, *generator)}):
         if not shutil.which(binaries[server]):
             parser.error(f"{binaries[server]} is not there")

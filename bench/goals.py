@@ -11,6 +11,7 @@ from bench.scenarios import (
     NATS,
     PIPIT,
     SCENARIOS,
+    SCHEDULES,
     SOURCES,
 )
 
@@ -109,6 +110,7 @@ GOALS = [
     Goal("js-catchup-1M", 0.33, "push_ms"),
     Goal("js-catchup-1M", 0.33, "pull_ms"),
     Goal("js-catchup-1M", 0.30, "pull_cpu_ms"),
+    Goal(SCHEDULES, 0.50, "schedule_us"),
     Goal("js-old-publish", 25, "publish_us", ABSOLUTE),
     *(Goal(name, 5, "info_ms", ABSOLUTE) for name in ("js-old-info", "js-old-info-4M")),
     Goal("js-old-start", 200, "start_ms", ABSOLUTE),

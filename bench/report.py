@@ -81,6 +81,8 @@ UNSYNCED = [
     Row("messages a second, 256 at a time", "js-pub256-128", "per_second"),
     Row("pulling a million messages, ms", "js-catchup-1M", "pull_ms"),
     Row("watching 500,000 keys, ms", "js-catchup-1M", "watch_ms"),
+    Row("100,000 schedules that fall due together, CPU time of each, µs", "js-schedules", "schedule_us"),
+    Row("the delay of the last of them, ms", "js-schedules", "late_ms"),
 ]
 OLD_STORE = [
     Row("a publish that deletes the oldest of a subject's 2,000 messages, µs", "js-old-publish", "publish_us"),

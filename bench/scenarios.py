@@ -45,6 +45,7 @@ DISK_SHAPES = {"js-disk-16": Shape("16 bytes", 16), "js-disk-200": Shape("200 by
                "js-disk-200-id": Shape("200 bytes with an id", 200, has_id=True),
                "js-disk-64-new": Shape("64 bytes, each on a new subject", 64, subjects=0)}
 SOURCES = "js-sources"
+SCHEDULES = "js-schedules"
 PERCENTS = (10, 50, 90)
 CHART_PERCENTS = (1, 10, 30, 50, 70, 90)
 DELAY_PLANS = ("delay-tcp", "delay-ws", "delay-wss", "delay-mqtt", "delay-hub20")
@@ -97,6 +98,7 @@ SCENARIOS = [
     Scenario("js-synced256-128", WITH_FLOOR, "js-pub256-128", sync_interval="always"),
     *(Scenario(name) for name in ("js-pub1-128", "js-pub256-128", "js-kv-put", "js-direct-get")),
     Scenario("js-catchup-1M", once=True),
+    Scenario(SCHEDULES, count=100_000, once=True),
     *(scenario for plan, count in GROWTH.items() for scenario in growth(plan, count)),
     *growth(SOURCES, 20),
     *(Scenario(name, count=300_000, once=True) for name in DISK_SHAPES),

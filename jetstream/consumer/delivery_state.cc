@@ -375,7 +375,7 @@ Instant DeliveryState::expire(const ConsumerRules& config, Instant now,
   if (at != all.end()) repeats_.make().looked_to = at->first;
   if (repeats_ && repeats_->looked_to != 0) {
     repeats_->due = next;
-    return now + kMillisNs;
+    return now + 1;  // the next turn continues
   }
   if (repeats_ && std::exchange(repeats_->look_again, false)) next = now + kMillisNs;
   const auto rest_ns = static_cast<int64_t>(pending().size()) * kRestForEachNs;

@@ -16,10 +16,12 @@ namespace {
 
 using Header = PublishHeader;
 
-// What falls due one after another goes together, this often; also how soon that is tried again
-// which the disk has not got yet.
+// Schedules that fall due one after another run together, this often. It is also the delay of a retry.
 constexpr int64_t kRestNs = 100'000'000;
-constexpr size_t kDueAtOnce = 128;  // an entry takes two runs: one to send, and one to delete it
+// The work of one turn.
+constexpr size_t kDueAtOnce = 256, kDueBytesAtOnce = size_t{1} << 20;
+// With this many uncommitted messages, schedules wait for the disk, so that they leave room for publishers.
+constexpr size_t kUncommittedMost = 4096;
 // A single schedule whose user lacks the right is tried again this often.
 constexpr int64_t kAskAgainNs = 10'000'000'000;
 
@@ -42,12 +44,12 @@ Result<bool> is_superseded(const StreamSetup& setup, std::string_view subject, u
 // True if the schedule `seq` was deleted or rolled up, or if a client's message is the newest on its subject. Messages that
 // other schedules have sent there do not end it.
 Result<bool> has_ended(const StreamSetup& setup, std::string_view subject, uint64_t seq) {
+  const auto newest = setup.store->find_last(setup.id, subject);
+  if (!newest) return newest.error();
+  if (newest.value() <= seq) return newest.value() == 0 || newest.value() < seq;
   const auto oldest = setup.store->find_first(setup.id, subject);
   if (!oldest) return oldest.error();
   if (oldest.value() == 0 || oldest.value() > seq) return true;
-  const auto newest = setup.store->find_last(setup.id, subject);
-  if (!newest) return newest.error();
-  if (newest.value() <= seq) return newest.value() < seq;
   return is_superseded(setup, subject, seq);
 }
 
@@ -57,7 +59,38 @@ bool is_schedule_gone(const StreamSetup& setup, std::string_view subject, uint64
   return message.is_gone() || (message.is_found() && message.value().subject != subject);
 }
 
+// Store::read() for rising sequences. `adjacent` messages from `seq` on are wanted, and `block` keeps those that one read returns.
+store::Lookup<store::StoredMessage> read_adjacent(store::Store& store, store::StreamId id,
+                                                  uint64_t seq, size_t adjacent,
+                                                  store::BlockRef& block) {
+  if (adjacent > 1 && (block == nullptr || !block->covers(seq)))
+    block = store.read_ahead(id, seq, adjacent, store::Patience::wait);
+  const store::MessageView* const found = block == nullptr ? nullptr : block->find(seq);
+  if (found == nullptr) return store.read(id, seq);
+  return store::StoredMessage{seq, found->ts_ns, std::string(found->subject),
+                              std::string(found->headers), std::string(found->payload)};
+}
+
+// The number of items from `first` on whose sequences are consecutive. `end` carries the result to the next call.
+template <class Item>
+size_t count_adjacent(const std::vector<Item>& items, size_t first, size_t& end) {
+  if (end <= first) end = first + 1;
+  while (end < items.size() && items[end].seq == items[end - 1].seq + 1) ++end;
+  return end - first;
+}
+
 }  // namespace
+
+// The state of one run().
+struct Schedules::Step {
+  const StreamSetup& setup;
+  const int64_t now_ns;
+  Sink& sink;
+  uint64_t committed_seq = 0;
+  store::BlockRef block = nullptr;  // of schedules
+  size_t bytes = 0;                 // of the messages that were sent
+  bool has_more = false;            // more schedules may be due than this step takes
+};
 
 std::string Schedules::Entry::text(uint64_t seq, int64_t due_ns) {
   return std::to_string(seq) + ' ' + std::to_string(due_ns);
@@ -185,6 +218,7 @@ bool Schedules::is_active(const StreamSetup& setup, uint64_t seq, std::string_vi
 
 void Schedules::look_again(const StreamSetup& setup, int64_t at_ns) {
   next_ns_ = at_ns;
+  fired_.clear();  // a rollback may have restored their schedules
   const auto last = setup.store->find_last_match(setup.id, {});
   const auto state = setup.store->state_now(setup.id);
   last_seq_ = last ? last.value() : state ? state.value().last_seq : 0;
@@ -232,43 +266,109 @@ bool Schedules::note_waiting(const StreamSetup& setup) {
   return waiting_.empty();
 }
 
-void Schedules::run(const StreamSetup& setup, int64_t now_ns, Sink& sink) {
-  if (!finish_last(setup)) {
-    next_ns_ = now_ns + kRestNs;
-    return;
+// Removes the entries whose schedules have ended for good. One that is still in doubt is examined again like any due entry.
+void Schedules::remove_fired(Step& step) {
+  const StreamSetup& setup = step.setup;
+  if (const auto state = setup.store->committed(setup.id))
+    step.committed_seq = state.value().last_seq;
+  store::SequenceRange ended{1, 0};
+  const auto remove_ended = [&] {
+    if (ended.last != 0) (void)setup.store->remove(setup.schedules, ended, false);
+  };
+  size_t kept = 0;
+  for (const Fired& each : fired_) {
+    if (each.through > step.committed_seq) {
+      fired_[kept++] = each;
+    } else if (setup.store->read(setup.id, each.seq).is_gone()) {
+      step.sink.ended(each.seq);
+      if (each.at != ended.last + 1) {
+        remove_ended();
+        ended.first = each.at;
+      }
+      ended.last = each.at;
+    }
   }
-  const bool noted = note_waiting(setup);
-  const auto due = setup.store->due(setup.schedules, now_ns, kDueAtOnce);
-  bool all = due.ok() && noted;
-  std::vector<Entry> entries;
-  for (const store::Due& each : due ? due.value() : std::vector<store::Due>()) {
-    // The store has not taken the newer entry that replaces this one.
-    if (std::ranges::find(waiting_, each.subject, &Entry::subject) != waiting_.end()) continue;
-    const auto kept = setup.store->read(setup.schedules, each.seq);
+  remove_ended();
+  fired_.resize(kept);
+  if (kept == 0) fired_ = std::vector<Fired>();  // frees the memory of a burst
+}
+
+// Fills `entries` in the order in which their schedules were published. False: some cannot be read yet.
+bool Schedules::read_due(Step& step, std::vector<Entry>& entries) {
+  const StreamSetup& setup = step.setup;
+  const size_t most = std::min(fired_.size() + kDueAtOnce, kUncommittedMost + kDueAtOnce);
+  auto listed = setup.store->due(setup.schedules, step.now_ns, most);
+  if (!listed) return false;
+  std::vector<store::Due>& due = listed.value();
+  step.has_more = due.size() == most;
+  std::erase_if(due, [this](const store::Due& each) {
+    // The store has not taken the newer entry that replaces a waiting one.
+    return std::ranges::binary_search(fired_, each.seq, {}, &Fired::at) ||
+           std::ranges::find(waiting_, each.subject, &Entry::subject) != waiting_.end();
+  });
+  step.has_more = step.has_more || due.size() > kDueAtOnce;
+  due.resize(std::min(due.size(), kDueAtOnce));
+  bool all = true;
+  store::BlockRef block;
+  for (size_t i = 0, end = 0; i < due.size(); ++i) {
+    const store::Due& each = due[i];
+    const auto kept =
+        read_adjacent(*setup.store, setup.schedules, each.seq, count_adjacent(due, i, end), block);
     if (kept.is_found()) {
       entries.push_back(Entry::of(kept.value()));
     } else if (kept.is_damaged()) {
       // It is due, and whose it is the index says.
       const auto oldest = setup.store->find_first(setup.id, each.subject);
-      entries.push_back({each.seq, each.subject, oldest ? oldest.value() : 0, now_ns});
+      entries.push_back({each.seq, each.subject, oldest ? oldest.value() : 0, step.now_ns});
     } else {
       all = false;  // under way, or the disk has failed
     }
   }
-  // Schedules that are due together run in the order in which they were published.
   std::sort(entries.begin(), entries.end(),
             [](const Entry& a, const Entry& b) { return a.seq < b.seq; });
-  for (const Entry& entry : entries)
-    if (!fire(setup, entry, now_ns, sink)) all = false;
-  const auto next = setup.store->next_due(setup.schedules);
-  if (!all || !next || !waiting_.empty())
-    next_ns_ = now_ns + kRestNs;
-  else
-    next_ns_ = next.value() == 0 ? 0 : std::max(next.value(), now_ns + kRestNs);
+  return all;
 }
 
-// False: to be tried again.
-bool Schedules::fire(const StreamSetup& setup, const Entry& entry, int64_t now_ns, Sink& sink) {
+bool Schedules::run(const StreamSetup& setup, int64_t now_ns, Sink& sink) {
+  if (!finish_last(setup)) {
+    next_ns_ = now_ns + kRestNs;
+    return false;
+  }
+  Step step{setup, now_ns, sink};
+  remove_fired(step);
+  const bool noted = note_waiting(setup);
+  std::vector<Entry> entries;
+  bool all = read_due(step, entries) && noted, has_advanced = false;
+  for (size_t i = 0, end = 0; i < entries.size(); ++i) {
+    if (step.bytes >= kDueBytesAtOnce) {
+      step.has_more = true;
+      break;
+    }
+    const bool is_done = fire(step, entries[i], count_adjacent(entries, i, end));
+    has_advanced = has_advanced || is_done;
+    all = all && is_done;
+  }
+  const uint64_t last_seq = setup.store->state_now(setup.id).value_or({}).last_seq;
+  for (Fired& each : fired_)
+    if (each.through == 0) each.through = last_seq;
+  remove_fired(step);
+  next_ns_ = now_ns + kRestNs;
+  if (!waiting_.empty()) return false;
+  // A step without progress would only be repeated with the same result.
+  if (step.has_more && has_advanced) {
+    if (last_seq >= step.committed_seq + kUncommittedMost || setup.store->is_behind()) return true;
+    next_ns_ = now_ns;
+  } else if (const auto next = setup.store->next_due(setup.schedules); all && next) {
+    next_ns_ = next.value() == 0 ? 0 : std::max(next.value(), next_ns_);
+  }
+  return false;
+}
+
+// `adjacent`: as in read_adjacent(). False: to be tried again.
+bool Schedules::fire(Step& step, const Entry& entry, size_t adjacent) {
+  const StreamSetup& setup = step.setup;
+  const int64_t now_ns = step.now_ns;
+  Sink& sink = step.sink;
   const auto done = [&] {
     const auto removed = setup.store->remove(setup.schedules, {entry.at, entry.at}, false);
     sink.ended(entry.seq);
@@ -276,16 +376,13 @@ bool Schedules::fire(const StreamSetup& setup, const Entry& entry, int64_t now_n
   };
   // The entry stays until the schedule's end is committed. Otherwise a rollback or a power failure could restore the
   // schedule without it.
-  const auto done_if_committed = [&] {
+  const auto ended = has_ended(setup, entry.subject, entry.seq);
+  if (ended && ended.value())
     return (is_schedule_gone(setup, entry.subject, entry.seq) ||
             is_superseded(setup, entry.subject, entry.seq).value_or(false)) &&
            done();
-  };
-  const auto ended = has_ended(setup, entry.subject, entry.seq);
-  if (ended && ended.value()) return done_if_committed();
-  const auto state = setup.store->committed(setup.id);
-  if (!ended || !state || state.value().last_seq < entry.seq) return false;
-  const auto schedule = setup.store->read(setup.id, entry.seq);
+  if (!ended || step.committed_seq < entry.seq) return false;
+  const auto schedule = read_adjacent(*setup.store, setup.id, entry.seq, adjacent, step.block);
   if (!schedule.is_found()) return schedule.is_gone() && done();
   const PublishHeaders asks(schedule.value().headers);
   const proto::TimeZone* zone = nullptr;
@@ -302,21 +399,26 @@ bool Schedules::fire(const StreamSetup& setup, const Entry& entry, int64_t now_n
     stored(setup, entry.subject, entry.seq, next->repeats ? next->at_ns : now_ns + kAskAgainNs);
     return true;
   }
-  size_t bytes = 0;
-  const Sent sent = send(setup, schedule.value(), next_text(*next, zone), sink, bytes);
+  const size_t bytes_before = step.bytes;
+  const Sent sent = send(step, schedule.value(), asks, next_text(*next, zone));
   if (sent == Sent::later) return false;
   // A stream that does not take the message now may take the next one.
-  if (!next->repeats) return sent == Sent::stored ? done_if_committed() : done();
-  const int64_t wait_ns = permit ? sink.charge(*permit, bytes) : 0;
+  if (!next->repeats) {
+    if (sent != Sent::stored) return done();
+    fired_.insert(std::ranges::lower_bound(fired_, entry.at, {}, &Fired::at),
+                  {entry.at, entry.seq});
+    return true;
+  }
+  const int64_t wait_ns = permit ? sink.charge(*permit, step.bytes - bytes_before) : 0;
   stored(setup, entry.subject, entry.seq, std::max(next->at_ns, now_ns + wait_ns));
   return true;
 }
 
 // What the schedule's target gets: the message of the schedule, or the last one of its source,
 // without what was meant for the schedule itself.
-Schedules::Sent Schedules::send(const StreamSetup& setup, const store::StoredMessage& schedule,
-                                std::string_view next, Sink& sink, size_t& bytes) {
-  const PublishHeaders asks(schedule.headers);
+Schedules::Sent Schedules::send(Step& step, const store::StoredMessage& schedule,
+                                const PublishHeaders& asks, std::string_view next) {
+  const StreamSetup& setup = step.setup;
   std::string headers = schedule.headers, payload = schedule.payload;
   if (const std::string_view source = asks[Header::schedule_source]; !source.empty()) {
     auto last = setup.store->last(setup.id, source);
@@ -342,8 +444,8 @@ Schedules::Sent Schedules::send(const StreamSetup& setup, const store::StoredMes
     proto::append_header(headers, "Nats-TTL", ttl);
   if (const std::string_view rollup = asks[Header::schedule_rollup]; !rollup.empty())
     proto::append_header(headers, "Nats-Rollup", rollup);
-  bytes = headers.size() + payload.size();
-  return sink.send(asks[Header::schedule_target], headers, payload);
+  step.bytes += headers.size() + payload.size();
+  return step.sink.send(asks[Header::schedule_target], headers, payload);
 }
 
 }  // namespace pipit::js

@@ -75,8 +75,12 @@ class Schedules {
   bool is_active(const StreamSetup& setup, uint64_t seq, std::string_view subject) const;
   // At the start, after a change of the stream, and when the store took back what was under way.
   void look_again(const StreamSetup& setup, int64_t at_ns);
-  // Sends what is due, a bounded amount; the rest is due next.
-  void run(const StreamSetup& setup, int64_t now_ns, Sink& sink);
+  // Sends a bounded number of due messages. If more are due, next_ns() is `now_ns`, unless the disk has to catch up first.
+  // Then it returns true: call resume() when the stream's writes have committed.
+  bool run(const StreamSetup& setup, int64_t now_ns, Sink& sink);
+  void resume() {
+    if (next_ns_ != 0) next_ns_ = 1;
+  }
 
  private:
   // Of the internal stream: when a schedule is due.
@@ -91,15 +95,23 @@ class Schedules {
     static Entry of(const store::StoredMessage& message);
   };
 
+  // The entry of a single schedule that has sent its message. It stays until the schedule's end is committed.
+  struct Fired {
+    uint64_t at = 0, seq = 0;  // as in Entry
+    uint64_t through = 0;      // the stream's last sequence after that run(); 0: during it
+  };
+
   Result<store::Ticket> append_entry(const StreamSetup& setup, std::string_view subject,
                                      uint64_t seq, int64_t at_ns);
   // Nothing if the headers describe no valid schedule.
   std::optional<ScheduleTime> first_run(const PublishHeaders& asks, int64_t stored_ns,
                                         int64_t now_ns);
-  bool fire(const StreamSetup& setup, const Entry& entry, int64_t now_ns, Sink& sink);
-  // Sets `bytes` to the size of the message.
-  Sent send(const StreamSetup& setup, const store::StoredMessage& schedule, std::string_view next,
-            Sink& sink, size_t& bytes);
+  struct Step;
+  bool read_due(Step& step, std::vector<Entry>& entries);
+  bool fire(Step& step, const Entry& entry, size_t adjacent);
+  static Sent send(Step& step, const store::StoredMessage& schedule, const PublishHeaders& asks,
+                   std::string_view next);
+  void remove_fired(Step& step);
 
   bool note_waiting(const StreamSetup& setup);
   bool finish_last(const StreamSetup& setup);
@@ -108,6 +120,7 @@ class Schedules {
   int64_t next_ns_ = 0;
   uint64_t last_seq_ = 0;  // of the stream when it was looked at again; 0: finish_last() is done
   std::vector<Entry> waiting_;  // for room in the store
+  std::vector<Fired> fired_;    // sorted by `at`
 };
 
 }  // namespace pipit::js

@@ -587,8 +587,15 @@ Instant Stream::tend(Instant now) {
       (backfill_ != nullptr && backfill_->holds_schedules()))
     return next;
   const int64_t system_ns = shard_.clock().system_ns();
-  if (schedules_.next_ns() != 0 && schedules_.next_ns() <= system_ns)
-    schedules_.run(*setup_, system_ns, *this);
+  if (schedules_.next_ns() != 0 && schedules_.next_ns() <= system_ns &&
+      schedules_.run(*setup_, system_ns, *this))
+    shard_.when_settled(setup_->ack_when, last_ticket_,
+                        [&shard = shard_, setup = setup_](CommitOutcome outcome) {
+                          Stream* const same = shard.find_same(*setup);
+                          if (same == nullptr || outcome != CommitOutcome::committed) return;
+                          same->schedules_.resume();
+                          shard.tend_at(*same, Instant::past());
+                        });
   return earlier(next, schedules_wanted());
 }
 

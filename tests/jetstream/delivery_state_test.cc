@@ -232,6 +232,17 @@ TEST_CASE("messages that were given up between others take a few bits each") {
   }
 }
 
+TEST_CASE("many messages that are due together are queued in steps, without a rest") {
+  constexpr uint64_t kCount = 10'000;
+  DeliveryState state = delivered(AckPolicy::explicitly, kCount);
+  std::vector<DeliveryState::Exceeded> exceeded;
+  const Instant now(2 * kSecond);
+  CHECK(state.expire(waits(kSecond), now, exceeded) <= now + 1);
+  CHECK(state.pending().find(kCount)->second.queued == 0);
+  state.expire(waits(kSecond), now, exceeded);
+  CHECK(state.pending().find(kCount)->second.queued != 0);
+}
+
 TEST_CASE("backoff: each delivery has its own wait, the last one for good") {
   DeliveryState state = delivered(AckPolicy::explicitly, 1);
   ConsumerConfig config = waits(kSecond);

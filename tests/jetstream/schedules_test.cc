@@ -11,6 +11,7 @@
 
 #include "jetstream/formats/publish_headers.h"
 #include "jetstream/store/memory_store.h"
+#include "tests/jetstream/store/store_fixture.h"
 
 namespace schedules_test {
 
@@ -55,7 +56,7 @@ struct Fixture : Schedules::Sink {
     message.subject = subject;
     message.headers = headers;
     message.payload = payload;
-    const auto appended = store.append(setup.id, message);
+    const auto appended = setup.store->append(setup.id, message);
     REQUIRE(appended);
     return appended.value().seq;
   }
@@ -76,7 +77,7 @@ struct Fixture : Schedules::Sink {
     put(subject, headers, payload);
     const PublishHeaders asks(headers);
     if (asks[PublishHeader::schedule_next] == "purge")
-      REQUIRE(store.purge(setup.id, {asks[PublishHeader::scheduler], {}}, 0, 0));
+      REQUIRE(setup.store->purge(setup.id, {asks[PublishHeader::scheduler], {}}, 0, 0));
     return answer;
   }
   void advance(int64_t by_ns) {
@@ -88,7 +89,7 @@ struct Fixture : Schedules::Sink {
     }
     clock.now_ns = until;
   }
-  uint64_t entries() { return store.state(setup.schedules).value().messages; }
+  uint64_t entries() { return setup.store->state(setup.schedules).value().messages; }
 };
 
 TEST_CASE_FIXTURE(Fixture, "a schedule for one time sends its message once and goes") {
@@ -220,6 +221,61 @@ TEST_CASE_FIXTURE(Fixture, "schedules that are due together run in the order of 
   REQUIRE(sent.size() == 3);
   CHECK(sent[0].headers.find("Nats-Scheduler: c\r\n") != std::string::npos);
   CHECK(sent[2].headers.find("Nats-Scheduler: b\r\n") != std::string::npos);
+}
+
+TEST_CASE_FIXTURE(Fixture, "many schedules that are due together run without a rest, in steps") {
+  constexpr size_t kCount = 1000;
+  std::string_view pattern = "@at 2026-09-21T14:13:25Z";
+  SUBCASE("single ones") {}
+  SUBCASE("repeating ones") { pattern = "@every 5s"; }
+  for (size_t i = 0; i < kCount; ++i) schedule("s." + std::to_string(i), pattern);
+  clock.now_ns += 5 * kSecond;
+  schedules->run(setup, clock.now_ns, *this);
+  CHECK(sent.size() < kCount / 2);
+  advance(0);
+  REQUIRE(sent.size() == kCount);
+  for (size_t i = 0; i < kCount; ++i)
+    CHECK(PublishHeaders(sent[i].headers)[PublishHeader::scheduler] == "s." + std::to_string(i));
+}
+
+TEST_CASE_FIXTURE(Fixture, "schedules that the stream has no room for are not retried at once") {
+  for (int i = 0; i < 1000; ++i) schedule("s." + std::to_string(i), "@every 5s");
+  answer = Schedules::Sent::later;
+  advance(5 * kSecond);
+  CHECK(schedules->next_ns() > clock.now_ns);
+}
+
+TEST_CASE_FIXTURE(Fixture, "schedules run ahead of the disk by a bounded number, and only once") {
+  constexpr size_t kCount = 5000;
+  store::StoreFixture disk;
+  disk.options.segment_bytes = 1U << 20;
+  disk.store.reset();
+  disk.open();
+  disk.make({});
+  InternalStreams on_disk(*disk.store);
+  setup.store = disk.store.get();
+  setup.internal = &on_disk;
+  setup.id = disk.id;
+  setup.schedules = 0;
+  REQUIRE(Schedules::open(setup));
+  for (size_t i = 0; i < kCount; ++i)
+    schedule("s." + std::to_string(i), "@at 2026-09-21T14:13:25Z");
+  disk.settle();
+  clock.now_ns += 5 * kSecond;
+  while (!schedules->run(setup, clock.now_ns, *this)) REQUIRE(schedules->next_ns() == clock.now_ns);
+  advance(kSecond);
+  CHECK(sent.size() > kCount / 2);
+  CHECK(sent.size() < kCount);
+  CHECK(entries() == kCount);  // a rollback would need them
+  disk.settle();
+  schedules->resume();
+  advance(0);
+  CHECK(sent.size() == kCount);
+  disk.settle();
+  advance(kSecond);
+  CHECK(sent.size() == kCount);
+  CHECK(entries() == 0);
+  CHECK(schedules->next_ns() == 0);
 }
 
 // Whatever the crash has cut off behind the message.
