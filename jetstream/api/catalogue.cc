@@ -45,7 +45,7 @@ store::StreamSettings Catalogue::settings_of(const StreamConfig& config,
   settings.discard_new_per_subject = config.discard_new_per_subject;
   settings.async = config.persist_mode == PersistMode::async;
   settings.max_age_ns = config.max_age_ns;
-  settings.duplicate_window_ns = config.duplicate_window_ns;
+  settings.duplicate_window_ns = id_window_of(config);
   if (config.storage != StorageKind::memory && !letter_origins_of(config).empty())
     settings.duplicate_window_ns = std::max(settings.duplicate_window_ns, kLetterIdLifeNs);
   settings.compress = config.compression != Compression::none;
@@ -67,6 +67,7 @@ std::shared_ptr<MemoryOwner> Catalogue::new_owner(std::string_view stream) const
 
 void Catalogue::derive(StreamSetup& setup) {
   setup.ack_when = ack_when(setup.config);
+  setup.window_limit_ns = settings_.duplicate_window_max_ns();
   setup.delivers_to_mqtt = delivers_to_mqtt(setup.config);
   setup.receives_letters = !letter_origins_of(setup.config).empty();
   const bool memory = setup.config.storage == StorageKind::memory;
@@ -142,6 +143,11 @@ Result<void> Catalogue::recover(store::Clock& clock) {
     const auto committed = stores_.file.committed(id);
     *setup->edited_through = committed ? committed.value().last_seq : UINT64_MAX;
     derive(*setup);
+    // Releases up to 0.7.0 have stored no implied window. If this write fails, the next start repeats it.
+    if (has_implied_window(setup->config) && kept.value().duplicate_window_ns == 0) {
+      kept.value().duplicate_window_ns = id_window_of(setup->config);
+      (void)stores_.file.update_stream(id, kept.value());
+    }
     if (const auto internal = Schedules::open(*setup); !internal) {
       set_aside(*setup, name, internal.error().text);
       continue;

@@ -61,7 +61,7 @@ std::optional<ApiError> Catalogue::begin_restore(StreamConfig config, int64_t no
   store::StreamSettings settings;  // no limits yet: they would evict during the restore
   settings.async = true;           // synced once, at the end
   settings.compress = setup->config.compression != Compression::none;
-  settings.duplicate_window_ns = setup->config.duplicate_window_ns;
+  settings.duplicate_window_ns = id_window_of(setup->config);
   settings.config = kUnfinished;
   const auto made = setup->store->create_stream(store_name(setup->name()), settings, 1, setup->id);
   if (!made) return restore_error(made.error());

@@ -2,6 +2,14 @@
 
 namespace pipit::js {
 
+int64_t id_window_of(const StreamConfig& config, int64_t limit_ns) {
+  if (!has_implied_window(config)) return config.duplicate_window_ns;
+  int64_t window_ns = kDefaultDuplicateWindowNs;
+  for (const int64_t most_ns : {limit_ns, config.max_age_ns})
+    if (most_ns > 0 && most_ns < window_ns) window_ns = most_ns;
+  return window_ns;
+}
+
 int required_api_level(const StreamConfig& config) {
   if (config.allow_batched) return 4;
   if (config.allow_msg_counter || config.allow_atomic || config.allow_msg_schedules ||

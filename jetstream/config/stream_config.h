@@ -122,6 +122,16 @@ struct StreamConfig {
   bool operator==(const StreamConfig&) const = default;
 };
 
+inline constexpr int64_t kDefaultDuplicateWindowNs = 120'000'000'000;
+
+// A stream with sources gets no default window, because a window drops copies with equal ids. If it also accepts publishes,
+// it compares these with each other for the default time, and never with copies.
+inline bool has_implied_window(const StreamConfig& config) {
+  return config.duplicate_window_ns == 0 && !config.sources.empty() && !config.subjects.empty();
+}
+// How long the stream remembers the id of a publish. `limit_ns` is the server's limit for windows; 0: none.
+int64_t id_window_of(const StreamConfig& config, int64_t limit_ns = 0);
+
 // Do both describe the same stream? The server's own metadata keys do not count: creating a stream
 // again with the config of an existing one is a success, whatever server wrote those.
 bool same_stream(const StreamConfig& a, const StreamConfig& b);

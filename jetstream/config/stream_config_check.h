@@ -23,7 +23,6 @@ inline constexpr size_t kDescriptionBytesMax = 4096;
 inline constexpr size_t kSubjectBytesMax = 65'535;  // a host subscribes to no longer one
 inline constexpr size_t kMetadataBytesMax = 128 * 1024;
 inline constexpr int64_t kReplicasMax = 5;
-inline constexpr int64_t kDefaultDuplicateWindowNs = 120'000'000'000;
 // Pairs of subjects that one check compares before it refuses the config: about a second.
 inline constexpr uint64_t kComparisonsMax = 20'000'000;
 

@@ -41,6 +41,7 @@ struct StreamSetup {
   std::shared_ptr<MemoryOwner> owner =
       std::make_shared<MemoryOwner>(std::make_shared<MemoryUse>(), "", "");
   AckWhen ack_when = AckWhen::durable;
+  int64_t window_limit_ns = 0;  // the server's limit for duplicate windows; 0: none
   // The same one over all updates.
   std::shared_ptr<ConsumerList> consumers = std::make_shared<ConsumerList>();
   // Made of the configuration.
@@ -63,6 +64,7 @@ struct StreamSetup {
     const auto state = store->state(id);
     *edited_through = state ? state.value().last_seq : UINT64_MAX;
   }
+  int64_t id_window_ns() const { return id_window_of(config, window_limit_ns); }
   const std::string& name() const { return config.name; }
   // Whether both describe one stream, before and after any updates.
   bool is_same(const StreamSetup& other) const { return store == other.store && id == other.id; }

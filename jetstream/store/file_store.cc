@@ -30,6 +30,16 @@ Record record_of(const Stream& stream, uint64_t seq, const NewMessage& message, 
   return record;
 }
 
+// Only messages have ids, so an id is kept by an empty message that evicts itself. No reader ever sees that message.
+void make_absent(Record& record) {
+  if (record.id) {
+    record.subject = "-";  // the index keeps no id without a subject
+    record.evicts = record.seq;
+  } else {
+    record.kind = RecordKind::skip;
+  }
+}
+
 // The sequence and the time of the first message, as StreamState defines them.
 IndexEntry first_entry(State& state, Stream& stream, Patience patience) {
   const auto first = state.first(stream, patience);
@@ -438,7 +448,7 @@ Result<Receipt> FileStore::append_group(StreamId id, std::span<const NewMessage>
       if (!verdict) return verdict.take_error();
       last_evicted = std::max(last_evicted, verdict.value().evicts);
       Record record = record_of(stream, first + i, messages[i], verdict.value().evicts, clock_);
-      if (absent) record.kind = RecordKind::skip;
+      if (absent) make_absent(record);
       if (!packed.empty()) use_packed(record, packed[i]);
       if (group) {
         record.group_first = first;

@@ -124,7 +124,7 @@ struct NewMessage {
   bool more_comes = false;     // who appends it calls write_out() soon, perhaps after others
   bool awaited = false;        // somebody waits until it is durable(), though its stream is `async`
   bool beyond_limits = false;  // stored although memory is short, or discard_new would refuse it
-  bool absent = false;         // only in a group: uses up a sequence, and no message is stored
+  bool absent = false;         // uses up a sequence without a message; a FileStore keeps its `id`
   bool synced = false;         // as `awaited`, also in a store that is synced by an interval
   // An older message of this subject, which is deleted in the same step and makes room in place of those that max_msgs or
   // max_msgs_per_subject would remove. 0, or one that is gone: none.

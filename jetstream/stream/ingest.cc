@@ -211,7 +211,7 @@ store::NewMessage new_message(const Publish& publish) {
   message.headers = publish.headers;
   message.payload = publish.payload;
   message.ts_ns = publish.ts_ns;
-  message.id = publish.id;
+  if (!publish.forgets_id) message.id = publish.id;
   message.expires_ns = publish.expires_ns;
   message.rollup = publish.rollup != Publish::Rollup::none;
   message.beyond_limits = publish.beyond_limits;
@@ -221,6 +221,13 @@ store::NewMessage new_message(const Publish& publish) {
   message.patience = publish.patience;
   if (publish.timer) message.timer = &*publish.timer;
   return message;
+}
+
+store::NewMessage new_gap(const Publish& publish) {
+  store::NewMessage gap{.ts_ns = publish.ts_ns};
+  if (!publish.forgets_id) gap.id = publish.id;
+  gap.more_comes = gap.beyond_limits = gap.absent = true;
+  return gap;
 }
 
 Verdict Ingest::check(const StreamSetup& setup, Publish& publish, uint64_t failures) {
@@ -333,7 +340,7 @@ void Ingest::forget_rolled_back(const StreamSetup& setup, uint64_t failures) {
 Verdict Ingest::find_duplicate(const StreamSetup& setup, const Publish& publish) {
   Verdict verdict;
   if (publish.id.empty()) return verdict;
-  const int64_t since_ns = clock_.earliest(publish.ts_ns, setup.config.duplicate_window_ns);
+  const int64_t since_ns = clock_.earliest(publish.ts_ns, setup.id_window_ns());
   const int64_t set_back_ns = clock_.set_back_ns();
   if (set_back_ns != 0) skipped_.redate(publish.ts_ns);
   if (setup.config.retention == Retention::interest)
@@ -361,13 +368,16 @@ Verdict Ingest::find_duplicate(const StreamSetup& setup, const Publish& publish)
 }
 
 // The store compares hashes, which a sender can make equal to another's, and earlier versions have stored ids without their
-// senders. So the stored message confirms who has sent it.
+// senders. So the stored message confirms who has sent it. It also reveals a copy whose id was stored under other settings.
 Result<uint64_t> Ingest::find_stored_id(const StreamSetup& setup, const Publish& publish,
                                         int64_t since_ns) {
+  const bool ignores_copies = has_implied_window(setup.config);
   const auto if_of_sender = [&](uint64_t seq, bool if_gone) -> Result<uint64_t> {
     const auto stored = setup.store->read(setup.id, seq);
     if (stored.has_failed()) return stored.error();
     if (!stored.is_found()) return if_gone && stored.is_absent() ? seq : 0;
+    if (ignores_copies && PublishHeaders(stored.value().headers).has(Header::stream_source))
+      return uint64_t{0};
     return proto::sender_in(stored.value().headers) == proto::sender_in(publish.headers) ? seq : 0;
   };
   if (!inherited_seq_) inherited_seq_ = last_seq_of(setup);
@@ -376,7 +386,8 @@ Result<uint64_t> Ingest::find_stored_id(const StreamSetup& setup, const Publish&
   auto found = setup.store->find_id(setup.id, publish.id, since_ns);
   if (!found) return found;
   if (const uint64_t seq = found.value(); seq != 0)
-    return !has_sender && seq > *inherited_seq_ ? found : if_of_sender(seq, true);
+    return !has_sender && !ignores_copies && seq > *inherited_seq_ ? found
+                                                                   : if_of_sender(seq, true);
   if (!has_sender || *inherited_seq_ == 0) return found;
   found = setup.store->find_id(setup.id, id, since_ns);
   if (!found || found.value() == 0) return found;
@@ -434,7 +445,8 @@ Verdict Ingest::check_copy(const StreamSetup& setup, Publish& publish, Copy copy
     publish.subject = publish.own_subject;
   if (config.sealed) return refused(JsErr::sealed);
   read_headers(publish);
-  if (copy == Copy::of_source)
+  publish.forgets_id = has_implied_window(config);
+  if (copy == Copy::of_source && !publish.forgets_id)
     if (Verdict verdict = find_duplicate(setup, publish); verdict.kind != Verdict::Kind::store)
       return verdict;
   if (Verdict verdict = check_rollup(setup, publish, true); is_refused(verdict)) return verdict;

@@ -41,6 +41,7 @@ struct Publish {
   bool by_link = false;               // as in HostMessage
   std::string_view id;                // remembered against duplicates: see id_key()
   std::string own_id;
+  bool forgets_id = false;  // a copy whose id is not remembered
   int64_t ts_ns = 0;
   int64_t expires_ns = 0;                             // as in store::NewMessage
   std::string own_subject, own_headers, own_payload;  // where they had to be changed
@@ -72,6 +73,8 @@ struct Publish {
 
 // The result has views of the same texts as `publish`.
 store::NewMessage new_message(const Publish& publish);
+// The same for a publish that no consumer wants: only its sequence and its id are stored.
+store::NewMessage new_gap(const Publish& publish);
 
 struct Verdict {
   enum class Kind : uint8_t {
@@ -119,8 +122,9 @@ class Ingest {
   void counted(const Publish& publish, uint64_t seq) {
     if (publish.counter) counters_.set(publish.subject, *publish.counter, seq);
   }
-  void skipped(const Publish& publish, uint64_t seq) {
-    if (!publish.id.empty()) skipped_.add(publish.id, seq, publish.ts_ns);
+  void skipped(const StreamSetup& setup, const Publish& publish, uint64_t seq) {
+    if (setup.memory_store != nullptr && !publish.id.empty() && !publish.forgets_id)
+      skipped_.add(publish.id, seq, publish.ts_ns);
   }
 
  private:

@@ -64,8 +64,7 @@ bool look_up_for_publish(const StreamSetup& stream, const HostMessage& message, 
   if (stream.memory_store != nullptr) return lookups.were_quick();
   // The duplicate check reads the original message to confirm its sender.
   if (const std::string_view id = asks[PublishHeader::msg_id]; !id.empty())
-    lookups.read(lookups.with_id(id_key(message.headers, id, key),
-                                 now_ns - stream.config.duplicate_window_ns));
+    lookups.read(lookups.with_id(id_key(message.headers, id, key), now_ns - stream.id_window_ns()));
   const uint64_t bytes = counted_size(stream, subject, message.headers, message.payload);
   if (stream.config.allow_msg_counter || weighs_replaced(stream, bytes))
     lookups.read(lookups.last_of({subject, {}}));

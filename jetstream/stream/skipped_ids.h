@@ -1,5 +1,5 @@
-// SkippedIds: ids of messages that were not stored because nobody was interested; duplicates of
-// them are told nevertheless. As on nats-server they do not outlive the process. One thread.
+// SkippedIds: the ids of messages that a memory stream has not stored, because no consumer wanted
+// them. A file stream keeps such ids in its store (new_gap() in ingest.h). One thread.
 #pragma once
 #include <algorithm>
 #include <cstdint>

@@ -272,16 +272,16 @@ Result<store::Receipt> Stream::put(Publish& publish, const Verdict& verdict, uin
   const bool kept = is_kept(verdict, publish.subject);
   const bool is_noted = CopyNotes::may_be_needed(*setup_, publish, publish.by_stream) && kept;
   if (is_noted) [[unlikely]] {
-    const store::NewMessage message = new_message(publish);
-    PIPIT_TRY(check_discard_new(*setup_, {&message, 1}));
+    const store::NewMessage trial = new_message(publish);
+    PIPIT_TRY(check_discard_new(*setup_, {&trial, 1}));
   }
   publish.has_note = RollupNotes::is_needed(*setup_, publish, true);
   if (publish.has_note) [[unlikely]]
     PIPIT_TRY(note_rollups(1));
   if (is_noted) [[unlikely]]
     PIPIT_TRY(copy_notes_.write(publish, {}));
-  auto appended =
-      kept ? setup_->store->append(setup_->id, new_message(publish)) : skip(publish.ts_ns);
+  const store::NewMessage message = kept ? new_message(publish) : new_gap(publish);
+  auto appended = kept ? setup_->store->append(setup_->id, message) : skip({&message, 1});
   if (!appended) [[unlikely]] {
     copy_notes_.retract(publish);
     return appended;
@@ -292,7 +292,7 @@ Result<store::Receipt> Stream::put(Publish& publish, const Verdict& verdict, uin
   if (kept)
     place.seq = receipt.seq;
   else
-    ingest_.skipped(publish, receipt.seq);
+    ingest_.skipped(*setup_, publish, receipt.seq);
   publish.rolls_up_later = !follow_up(publish, receipt);
   return appended;
 }
@@ -391,11 +391,14 @@ bool Stream::is_kept(const Verdict& verdict, std::string_view subject) const {
          (verdict.kind == Verdict::Kind::skip && consumers_.wants(subject));
 }
 
-// The sequences of messages that are not kept are used up.
-Result<store::Receipt> Stream::skip(int64_t ts_ns, uint64_t count) {
+// Uses up the sequences of messages that are not kept. Without ids, one record covers them all.
+Result<store::Receipt> Stream::skip(std::span<const store::NewMessage> gaps) {
+  if (setup_->memory_store == nullptr &&
+      std::ranges::any_of(gaps, [](const store::NewMessage& each) { return !each.id.empty(); }))
+    return setup_->store->append_all(setup_->id, gaps);
   const auto state = setup_->store->state_now(setup_->id);
   if (!state) return state.error();
-  return setup_->store->skip(setup_->id, state.value().last_seq + count, ts_ns);
+  return setup_->store->skip(setup_->id, state.value().last_seq + gaps.size(), gaps.front().ts_ns);
 }
 
 void Stream::mind_schedules(Publish& publish, store::Receipt& receipt) {

@@ -190,7 +190,7 @@ class Stream final : public Receiver, private Schedules::Sink {
   Result<void> note_rollups(uint64_t count, uint64_t first_seq = 0);
   void count_deletion(Publish& publish, const Result<store::Receipt>& deleted,
                       store::Receipt& receipt);
-  Result<store::Receipt> skip(int64_t ts_ns, uint64_t count = 1);
+  Result<store::Receipt> skip(std::span<const store::NewMessage> gaps);
   void wait_and_republish(const Publish& publish, const store::Receipt& receipt,
                           const StoredPlace& place);
   void wait(const Publish& publish, const store::Receipt& receipt, AckTexts texts);

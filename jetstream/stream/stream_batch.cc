@@ -92,7 +92,7 @@ void Stream::commit(const Publish& last, std::string_view id,
   Result<void> noted =
       std::ranges::any_of(batch, &Publish::has_note) ? note_rollups(batch.size()) : Result<void>();
   std::function<Result<void>()> write_notes;
-  for (const Publish& publish : batch) news.push_back(new_message(publish));
+  for (const Publish& each : batch) news.push_back(kept ? new_message(each) : new_gap(each));
   const auto is_noted = [this](const Publish& each) {
     return CopyNotes::may_be_needed(*setup_, each, false);
   };
@@ -106,7 +106,7 @@ void Stream::commit(const Publish& last, std::string_view id,
     };
   const auto appended = !noted ? Result<store::Receipt>(noted.error())
                         : kept ? append_all(news, full, write_notes)
-                               : skip(last.ts_ns, batch.size());
+                               : skip(news);
   if (!appended)
     for (Publish& publish : batch) copy_notes_.retract(publish);
   if (full) return answers_.refuse(last.reply, api_error(*full));
@@ -126,7 +126,7 @@ void Stream::commit(const Publish& last, std::string_view id,
     one.seq = last_seq + 1 + i;
     ingest_.stored(batch[i], failures);
     ingest_.counted(batch[i], one.seq);
-    if (!kept) ingest_.skipped(batch[i], one.seq);
+    if (!kept) ingest_.skipped(*setup_, batch[i], one.seq);
     follow_up(batch[i], one);
     if (batch[i].unfinished && i + 1 < batch.size())
       batch.back().unfinished = std::exchange(batch[i].unfinished, {});

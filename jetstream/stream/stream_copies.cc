@@ -191,13 +191,7 @@ void Stream::append_group(std::vector<Grouped>& group, uint64_t failures, CopyOu
   for (const Grouped& each : group) {
     each.publish->has_note = RollupNotes::is_needed(*setup_, *each.publish, group.size() == 1);
     needs_note = needs_note || each.publish->has_note;
-    if (each.kept) {
-      messages.push_back(new_message(*each.publish));
-      continue;
-    }
-    store::NewMessage& gap = messages.emplace_back();
-    gap.ts_ns = each.publish->ts_ns;
-    gap.more_comes = gap.absent = true;
+    messages.push_back(each.kept ? new_message(*each.publish) : new_gap(*each.publish));
   }
   std::function<Result<void>()> write_notes;
   if (setup_->delivers_to_mqtt)
@@ -211,7 +205,7 @@ void Stream::append_group(std::vector<Grouped>& group, uint64_t failures, CopyOu
     std::optional<JsErr> full;
     auto receipt = std::ranges::any_of(group, &Grouped::kept)
                        ? append_all(messages, full, write_notes)
-                       : skip(group.front().publish->ts_ns, group.size());
+                       : skip(messages);
     if (!receipt)
       for (const Grouped& each : group) copy_notes_.retract(*each.publish);
     return receipt;
@@ -237,7 +231,7 @@ void Stream::append_group(std::vector<Grouped>& group, uint64_t failures, CopyOu
     receipt.seq = first + i;
     ingest_.stored(*each.publish, failures);
     ingest_.counted(*each.publish, receipt.seq);
-    if (!each.kept) ingest_.skipped(*each.publish, receipt.seq);
+    if (!each.kept) ingest_.skipped(*setup_, *each.publish, receipt.seq);
     follow_up(*each.publish, receipt);
     if (!setup_->republish || !each.kept) continue;
     const uint64_t last = each.last_on_subject;

@@ -66,7 +66,8 @@ Result<void> NewStream::message(const ArchivedMessage& message) {
   stored.ts_ns = std::max<int64_t>(message.ts_ns, 1);
   const PublishHeaders asks(message.headers);
   std::string key;
-  if (config.duplicate_window_ns > 0)
+  if (has_implied_window(config) ? !asks.has(PublishHeader::stream_source)
+                                 : config.duplicate_window_ns > 0)
     stored.id = id_key(message.headers, asks[PublishHeader::msg_id], key);
   const auto ttl_ns = parse_message_ttl(asks[PublishHeader::ttl]);
   if (!asks[PublishHeader::ttl].empty() && heeds_ttl(config, ttl_ns.value_or(0))) {

@@ -135,12 +135,14 @@ class SkippedMessages final : public Scene {
     was_refused_ = !is_success(server.request("S.a", "m", with_id("m")));
   }
   void finish(SimJetStream& server) override {
-    if (!was_refused_) return;
+    // A crash before the rollback leaves the publish in effect, with its sequence and its id.
+    if (!std::exchange(has_retried_, true) && was_refused_)
+      was_refused_ = has(server.api("STREAM.INFO.S"), R"("last_seq":0,)");
     must(add_consumer(server, "S", "c"));
     must(server.request("S.a", "m", with_id("m")));
-    expect_payloads(server, "S", {"m"});
+    expect_payloads(server, "S", was_refused_ ? Texts{"m"} : Texts{});
   }
-  bool was_refused_ = false;
+  bool was_refused_ = false, has_retried_ = false;
 };
 
 }  // namespace

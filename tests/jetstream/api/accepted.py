@@ -131,6 +131,11 @@ ACCEPTED = (
              "is known",
              lambda operation, genuine, pipit: operation.later and _succeeded(genuine)
              and '"duplicate": true' in "".join(pipit) and '"duplicate": true' not in genuine[0]),
+    Accepted("a retried publish to a stream with `sources` and no `duplicate_window`",
+             "is stored again",
+             "is a duplicate for two minutes; copies are not compared",
+             lambda operation, genuine, pipit: operation.has_sources and '"duplicate": true' not in "".join(genuine)
+             and ('"duplicate": true' in "".join(pipit) or _refused(pipit, 10201))),
     Accepted("an update with a `republish` that has no `dest`",
              "republishes to `>`, and may refuse it with err_code 10069",
              "accepts it and republishes nothing",

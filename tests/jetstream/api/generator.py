@@ -156,6 +156,7 @@ class Operation:
     fast: str = ""         # of a fast batch: the end of the reply subject
     restart: bool = False  # of the server, before it is asked
     later: bool = False    # than a restart
+    has_sources: bool = False  # a stream may have sources by now
     transfer: str = ""     # "back up" or "restore": all requests of that, each server with its own backup
     is_followed: bool = True  # mirrors and sources of both servers come to the same after it
 
@@ -195,6 +196,7 @@ class Generator:
         self.subjects = SUBJECTS + ORIGIN_SUBJECTS * 2 if origins else SUBJECTS
         self.configs = {}  # what was last sent for a name
         self.restarted = False
+        self.has_sources = False
         self.fast = {}     # id of a fast batch -> the sequence that was sent last
 
     def _chance(self, percent):
@@ -225,6 +227,7 @@ class Generator:
             operation.headers = header_block([(b"Nats-Required-Api-Level", self._of(
                 [b"0", b"1", b"99", b"x", b"-1", b""]))])
         operation.later = self.restarted
+        operation.has_sources = self.has_sources = self.has_sources or b'"sources":[{' in operation.body
         if self.domain and self._chance(40):
             operation.subject = operation.subject.replace(b"$JS.API.", b"$JS.hub.API.", 1)
         return operation

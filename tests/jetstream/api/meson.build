@@ -59,6 +59,9 @@ test('JetStream pending counts', python, args: [files('pending_counts_test.py'),
   suite: ['jetstream', 'threads'], protocol: 'tap', timeout: 180)
 test('JetStream in ordinary use', python, args: [files('ordinary_use_test.py'), pipit], env: api_test_env,
   suite: 'jetstream', protocol: 'tap', timeout: 60)
+test('JetStream stores a retried publish once', python,
+  args: [files('duplicates_test.py'), pipit, sanitized or windows ? [] : sync_gate], env: api_test_env,
+  suite: 'jetstream', protocol: 'tap', timeout: 120)
 test('JetStream applies an update to stored messages', python, args: [files('backfill_test.py'), pipit],
   env: api_test_env, suite: 'jetstream', protocol: 'tap', timeout: 60)
 test('JetStream removes many messages in pieces', python, args: [files('long_removals_test.py'), pipit],
