@@ -41,6 +41,11 @@ constexpr JsonField<LeafInfo> kLeafInfoFields[] = {
     {"connect_urls", [](JsonReader& json, LeafInfo& i) { json.read(i.client_urls); }},
     {"import", [](JsonReader& json, LeafInfo& i) { json.read(i.import_rules, kLeafSubjects); }},
     {"export", [](JsonReader& json, LeafInfo& i) { json.read(i.export_rules, kLeafSubjects); }},
+    {"pipit_export",
+     [](JsonReader& json, LeafInfo& i) {
+       json.read(i.export_rules, kLeafSubjects);
+       i.accepts_responses = true;
+     }},
 };
 constexpr JsonShape<LeafInfo> kLeafInfo{"Info", kLeafInfoFields};
 
@@ -146,7 +151,7 @@ void write_leaf_info(std::string& out, const LeafInfo& info) {
     json.end_array();
   }
   write_subjects(json, "import", info.import_rules);
-  write_subjects(json, "export", info.export_rules);
+  write_subjects(json, info.accepts_responses ? "pipit_export" : "export", info.export_rules);
   json.end_object();
   out += "\r\n";
 }

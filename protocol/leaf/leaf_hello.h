@@ -33,6 +33,9 @@ struct LeafInfo {
   bool knows_senders = false;           // it obeys the headers of protocol/sender_headers.h
   bool accepts_outbox_batches = false;  // see protocol/jetstream/outbox_batch.h
   bool has_new_rules = false;  // the rules for imports and exports replace those of the second INFO
+  // The hub also accepts responses outside `export_rules`, and announces the reply subject of each such request. The rules then
+  // have a key of their own, because a server that does not know this flag would withhold the responses.
+  bool accepts_responses = false;
   uint64_t client_id = 0;
   int64_t max_payload = 0;
   // Other addresses of the same hub, as "host:port". A client port sends connect_urls instead.

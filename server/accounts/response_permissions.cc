@@ -32,12 +32,18 @@ void ResponsePermissions::forget(Requests::iterator request) {
   requests_.erase(request);
 }
 
+void ResponsePermissions::drop_old(int64_t now_ns, std::vector<std::string>* dropped) {
+  while (!requests_.empty() &&
+         (requests_.front().until_ns < now_ns || requests_.size() >= kMaxRequests)) {
+    if (dropped != nullptr) dropped->push_back(requests_.front().reply);
+    forget(requests_.begin());
+  }
+}
+
 void ResponsePermissions::add(std::string_view reply, const PermissionSet& rights, int64_t now_ns) {
   PIPIT_ASSERT(rights.max_responses() != 0);
   if (is_jetstream_request(reply)) return;
-  while (!requests_.empty() &&
-         (requests_.front().until_ns < now_ns || requests_.size() >= kMaxRequests))
-    forget(requests_.begin());
+  drop_old(now_ns, nullptr);
   int64_t left = std::max<int64_t>(rights.max_responses(), -1);
   if (const auto before = by_reply_.find(reply); before != by_reply_.end()) {
     if (left > 0) left += before->second->left;

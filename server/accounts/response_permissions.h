@@ -6,6 +6,7 @@
 #include <string>
 #include <string_view>
 #include <unordered_map>
+#include <vector>
 
 #include "server/accounts/permission_set.h"
 
@@ -21,6 +22,11 @@ class ResponsePermissions {
   // Call this when a request with the reply subject `reply` was delivered. Requires: `rights` have
   // max_responses, and do not allow publishing to `reply` anyway.
   void add(std::string_view reply, const PermissionSet& rights, int64_t now_ns);
+  // Forgets the expired requests, and makes room for another one, as add() does. `dropped`, unless it is null,
+  // gets their reply subjects.
+  void drop_old(int64_t now_ns, std::vector<std::string>* dropped);
+  // True until the request is forgotten, which may be some time after it has expired.
+  bool remembers(std::string_view subject) const { return by_reply_.contains(subject); }
   bool has(std::string_view subject, int64_t now_ns) const;
   // Uses up one of the replies allowed to `subject`. False: none is allowed.
   bool take(std::string_view subject, int64_t now_ns);

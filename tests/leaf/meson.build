@@ -5,6 +5,8 @@ test('hub of leaf nodes by its settings', python, args: [files('hub_settings_tes
   suite: 'genuine', protocol: 'tap', timeout: 120)
 test('rules of leaf links', python, args: [files('rules_test.py'), pipit], env: python_env, suite: 'genuine',
   protocol: 'tap', timeout: 120)
+test('responses of leaf nodes', python, args: [files('responses_test.py'), pipit], env: python_env, suite: 'genuine',
+  protocol: 'tap', timeout: 120)
 test('leaf node of a cluster', python, args: [files('cluster_test.py'), pipit], env: python_env, suite: 'genuine',
   protocol: 'tap', timeout: 180)
 test('hub of odd leaf nodes', python, args: [files('peer_test.py'), pipit], env: python_env, protocol: 'tap',

@@ -20,7 +20,7 @@ using proto::CloseReason;
 
 namespace {
 
-// A link whose user may only answer requests may send nothing: answers go to inboxes, which a hub does not announce.
+// What a link may send besides responses. With `allow_responses`, an empty `allow` list allows nothing.
 SubjectPermissions taken_by(const Permissions& permissions) {
   SubjectPermissions taken = without_queues(permissions.publish);
   if (permissions.max_responses != 0 && taken.allow.empty()) taken.deny.assign(1, ">");
@@ -152,11 +152,12 @@ void InboundLeafLink::on_connect(std::string_view json) {
 
 // With fewer permissions, messages in flight would be violations. nats-server accepts new rules,
 // but does not announce subscriptions that the old rules suppressed. Earlier Pipit releases accept
-// no new rules.
+// no new rules. The rules of a link with `allow_responses` never change in place.
 bool InboundLeafLink::can_change_to(const Permissions& now) const {
   const bool is_obeyed = connect_.takes_new_rules ||
                          (!connect_.knows_senders && now.subscribe == permissions_.subscribe);
-  return is_obeyed && !connect_.is_hub && allows_no_less(taken_by(now), taken_by(permissions_)) &&
+  return is_obeyed && !connect_.is_hub && now.max_responses == 0 &&
+         permissions_.max_responses == 0 && allows_no_less(taken_by(now), taken_by(permissions_)) &&
          allows_no_less(now.subscribe, permissions_.subscribe);
 }
 
@@ -190,6 +191,7 @@ proto::LeafInfo InboundLeafLink::info_with_rules() const {
   const SubjectPermissions exports = taken_by(permissions_);
   own.import_rules = {imports.allow, imports.deny};
   own.export_rules = {exports.allow, exports.deny};
+  own.accepts_responses = permissions_.max_responses != 0;
   return own;
 }
 
@@ -241,6 +243,7 @@ void InboundLeafLink::on_logged_in(bool) {
                           join_host_port(peer().host, peer().port) + ", " +
                           proto::quoted(connect_.server_name) + ")");
   if (!admission_.enter()) return;
+  if (second.accepts_responses) responses_ = std::make_unique<LinkResponses>(rights_set_);
   join({connect_.server_name, connect_.headers && reactor_.settings().tcp_info.headers, 0,
         connect_.knows_senders, is_cluster_member(connect_)},
        rules(), options.leafnodes.isolate || connect_.isolate);

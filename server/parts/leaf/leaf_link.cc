@@ -457,9 +457,16 @@ void LeafLink::on_message() {
     use(inspected = sender().with_sender(message, *slab));
   if (to.starts_with(kMqttSubjects)) return on_mqtt_copy(message, *slab);
   if (!rules_->takes(to)) {
-    if (rules_->enforced())
-      fail(proto::err::publish_violation(to), proto::CloseReason::protocol_violation);
-    return;
+    if (responses_ == nullptr) {
+      if (rules_->enforced())
+        fail(proto::err::publish_violation(to), proto::CloseReason::protocol_violation);
+      return;
+    }
+    std::string lines;
+    const bool is_response = responses_->take(to, reactor_.now_ns(), lines);
+    send_line(lines);
+    // The leaf node cannot know whether a response is late or surplus, so the link stays open.
+    if (!is_response) return refuse_publish(message, true);
   }
   if (message.header_size > 0 && is_dry_run(message.headers())) return;
   HeldMessage plain;
@@ -490,9 +497,9 @@ void LeafLink::on_message() {
 void LeafLink::refuse_publish(const proto::Message& message, bool by_rights) {
   if (violations_ == kRefusalsSaid) return;
   ++violations_;
-  say(LogLevel::error, by_rights
-                           ? proto::err::publish_violation(message.subject) + " with these headers"
-                           : sender().name_error(message));
+  const char* const cause = rules_->takes(message.subject) ? " with these headers" : "";
+  say(LogLevel::error, by_rights ? proto::err::publish_violation(message.subject) + cause
+                                 : sender().name_error(message));
 }
 
 void LeafLink::on_front_message(proto::Message message, const net::SlabRef& slab) {

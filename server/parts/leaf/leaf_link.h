@@ -38,6 +38,7 @@
 #include "server/parts/leaf/leaf_directory.h"
 #include "server/parts/leaf/leaf_outbound.h"
 #include "server/parts/leaf/leaf_rules.h"
+#include "server/parts/leaf/link_responses.h"
 #include "server/parts/leaf/link_throttle.h"
 #include "server/parts/leaf/link_watches.h"
 #include "server/router/match_cache.h"
@@ -59,6 +60,8 @@ class LeafLink : public SocketEndpoint<LeafLink, LeafOutbound>,
     int64_t max_payload = 0;     // larger messages are not sent; 0: no limit
     bool knows_senders = false;  // see proto::LeafInfo
     bool is_clustered = false;   // see is_cluster_member()
+    // See proto::LeafInfo. The rules of allow_forwarding() then apply to the peer's interest with wildcards.
+    bool accepts_responses = false;
   };
   // Endpoint
   Delivered deliver(const router::SubRef& ref, const proto::Message& message,
@@ -142,6 +145,7 @@ class LeafLink : public SocketEndpoint<LeafLink, LeafOutbound>,
   void apply_rights(std::shared_ptr<const PermissionSet>) override {}
 
   LeafDirectory& directory_;
+  std::unique_ptr<LinkResponses> responses_;  // null unless the peer's user has `allow_responses`
 
  private:
   // A message that is being delivered.

@@ -50,6 +50,7 @@ void LeafLink::on_ping_timer() {
     ++reactor_.counters().stale_connections;
     return fail(proto::err::kStale, proto::CloseReason::stale_connection);
   }
+  if (responses_ != nullptr) send_line(responses_->expire(now));
   // Any byte of the other side shows that the link is alive.
   const bool is_silent = stats_.rtt_ns == 0 || now - last_read_ns_ >= options.ping_interval_ns / 2;
   if (is_silent) ++silent_pings_;

@@ -82,6 +82,9 @@ Delivered LeafLink::deliver(const router::SubRef& ref, const proto::Message& mes
   const std::string_view to = message.routed_subject();
   if (sub == nullptr || !joined_ || !rules_->sends(to, *sub, reactor_.verdicts()))
     return Delivered::no;
+  if (peer_.accepts_responses && sub->subject() != to && !to.starts_with(ReplyMap::kPrefix) &&
+      !reactor_.verdicts().allowed(*forwards_, to)) [[unlikely]]
+    return Delivered::no;
   // A user has configured the import, which may have renamed an advisory.
   const bool is_imported = ref.import != 0 && ref.import < router::kByLink;
   if (is_local_message(message, is_imported && !to.starts_with("$JS.") ? 0 : origin_cid))
@@ -131,6 +134,9 @@ Delivered LeafLink::deliver(const router::SubRef& ref, const proto::Message& mes
       result = check_backlog(message, size, origin_cid);
       if (result == Delivered::no) return result;
     }
+    if (responses_ != nullptr && !message.reply.empty() && !rules_->takes(message.reply))
+        [[unlikely]]
+      send_line(responses_->expect(message.reply, reactor_.now_ns()));
     gather(message, slab);
     if (scoped) [[unlikely]]
       gathered_.headers = scoped->empty() ? std::string(proto::kHeaderBegin) : std::move(*scoped);
@@ -279,7 +285,7 @@ void LeafLink::write_gathered() {
 }
 
 void LeafLink::send_line(std::string_view text) {
-  if (closing_ || send_before_tls(text)) return;
+  if (closing_ || text.empty() || send_before_tls(text)) return;
   write_gathered();
   outbound_.next().append(text, reactor_.chunks());
   reactor_.mark_dirty(*this);

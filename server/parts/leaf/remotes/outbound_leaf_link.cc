@@ -98,7 +98,7 @@ void OutboundLeafLink::join_hub(const proto::LeafInfo& info) {
   for (const int64_t max : {first_info_.max_payload, info.max_payload, events_.max_payload})
     if (max > 0 && (max_payload == 0 || max < max_payload)) max_payload = max;
   join({hub, first_info_.headers, max_payload, first_info_.knows_senders,
-        is_cluster_member(first_info_)},
+        is_cluster_member(first_info_), info.accepts_responses},
        take_rules(info), remote_.isolate || reactor_.settings().options.leafnodes.isolate);
 }
 
@@ -117,7 +117,9 @@ LeafRules OutboundLeafLink::take_rules(const proto::LeafInfo& info) {
     if (!remote_.hub && !shares_api) keep_apis_apart(rules);
     return rules;
   };
-  return {rules_of(exports_, remote_.deny_exports), rules_of(imports_, remote_.deny_imports), false,
+  // See Peer::accepts_responses.
+  return {rules_of(info.accepts_responses ? proto::LeafSubjects() : exports_, remote_.deny_exports),
+          rules_of(imports_, remote_.deny_imports), false,
           hears(events_.inbox + "1") ? events_.inbox : "", remote_.outbox.subjects};
 }
 
