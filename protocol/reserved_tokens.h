@@ -14,6 +14,12 @@ inline constexpr std::string_view kLocalInboxes = "_INBOX.$LOCAL.";
 // As the first token of a rule in a `reply` list, which cannot deny, this matches any other token.
 inline constexpr std::string_view kAnyUnreserved = "*(unreserved)";
 
+// The reply subjects of clients begin with this, also with a prefix of their own such as "_INBOX_ann".
+inline constexpr std::string_view kInboxStart = "_INBOX";
+// Only in the header Pipit-Requester. The first is a first token that matches any token that begins with kInboxStart. The second
+// turns the pattern after it into a deny rule. To a server that does not know them, they allow only their literal text.
+inline constexpr std::string_view kAnyInbox = "*(inbox)", kDeniedReply = "*(denied).";
+
 // What follows the first token of `subject`, from its dot on. Empty: kAnyUnreserved does not match that token, or it is the last.
 inline std::string_view after_unreserved(std::string_view subject) {
   const std::string_view first = subject.substr(0, subject.find('.'));

@@ -121,15 +121,23 @@ std::string BoundedUser::header_value_of(std::string_view identity, int64_t max_
 bool BoundedUser::may_send_to(std::string_view subject) const {
   if (!is_valid_subject(subject) || !is_portable_subject(subject)) return false;
   const std::string unreserved = std::string(kAnyUnreserved).append(after_unreserved(subject));
+  const std::string inbox =
+      std::string(kAnyInbox).append(subject.substr(std::min(subject.find('.'), subject.size())));
+  bool is_allowed = false;
   for (std::string_view rest = reply; !rest.empty();) {
     const std::string_view pattern = rest.substr(1, rest.find(' ', 1) - 1);
-    if (is_valid_subject(pattern) &&
-        is_subset(pattern.starts_with(kAnyUnreserved) ? std::string_view(unreserved) : subject,
-                  pattern))
-      return true;
     rest.remove_prefix(pattern.size() + 1);
+    if (!is_valid_subject(pattern)) continue;
+    if (pattern.starts_with(kDeniedReply)) {
+      if (collide(pattern.substr(kDeniedReply.size()), subject)) return false;
+    } else if (pattern.starts_with(kAnyInbox)) {
+      is_allowed |= subject.starts_with(kInboxStart) && is_subset(inbox, pattern);
+    } else {
+      is_allowed |= is_subset(
+          pattern.starts_with(kAnyUnreserved) ? std::string_view(unreserved) : subject, pattern);
+    }
   }
-  return false;
+  return is_allowed;
 }
 
 }  // namespace pipit::proto

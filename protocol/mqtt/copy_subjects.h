@@ -7,6 +7,7 @@
 
 namespace pipit::proto::mqtt {
 
+inline constexpr std::string_view kServerSubjects = "$MQTT.";
 inline constexpr std::string_view kQueuedCopies = "$MQTT.msgs.", kRetainedCopies = "$MQTT.rmsgs.";
 
 struct CopyKind {

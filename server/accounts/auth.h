@@ -35,9 +35,9 @@ bool equal_constant_time(std::string_view a, std::string_view b);
 // Whole check; slow if is_hashed(). Compares in constant time.
 bool credentials_match(const Secret& secret, const Credentials& given);
 
-// What a login says about the header Pipit-User: User::sender_header and User::trust_sender_header.
+// What a login says about the header Pipit-User: User::sender_header, User::trust_sender_header and User::visitor.
 struct SenderSettings {
-  bool is_named = false, is_trusted = false;
+  bool is_named = false, is_trusted = false, is_visitor = false;
 };
 
 // Whom credentials make a client, if they are right.

@@ -47,6 +47,21 @@ bool collides_with_copies(std::string_view pattern, std::string_view subject) {
   });
 }
 
+// True if `rule` names no queue, and can match a subject that begins with "_INBOX".
+bool may_match_inboxes(std::string_view rule) {
+  const std::string_view first = rule.substr(0, rule.find('.'));
+  return split_rule(rule).second.empty() &&
+         (first == "*" || first == ">" || first.starts_with(proto::kInboxStart));
+}
+
+// True for the subjects under "$MQTT." that are no copy of a message with a topic. They hold sessions, messages with QoS 2,
+// and the queued messages of shared subscriptions.
+bool is_mqtt_state(std::string_view subject) {
+  if (!subject.starts_with(proto::mqtt::kServerSubjects)) return false;
+  const std::string_view original = proto::mqtt::subject_in_copy(subject);
+  return original.empty() || original.starts_with(proto::mqtt::kServerSubjects);
+}
+
 uint64_t random_number() {
   uint64_t number = 0;
   fill_random(&number, sizeof number);
@@ -212,6 +227,7 @@ PermissionSet::PermissionSet(const Permissions& permissions, bool filters, Holde
       filters_(filters),
       denies_copies_(holder == Holder::client) {
   if (!permissions.reply.empty()) replies_ = std::make_unique<SubjectRules>(permissions.reply);
+  replies_to_inboxes_ = permissions.reply.size() == 1 && permissions.reply[0] == kReadableInboxes;
   for (const std::string& pattern : permissions.reply)
     has_templates_ |= pattern.find("{{") != pattern.npos;
   for (const SubjectPermissions* side : {&permissions.publish, &permissions.subscribe})
@@ -242,7 +258,7 @@ Permissions PermissionSet::permissions() const {
           {subscribe_allow_.patterns(), subscribe_deny_.patterns()},
           max_responses_,
           responses_expire_ns_,
-          bounds_replies() ? reply() : std::vector<std::string>(),
+          bounds_replies() ? replies_->patterns() : std::vector<std::string>(),
           max_consumers_};
 }
 
@@ -259,7 +275,29 @@ bool PermissionSet::may_publish(std::string_view subject) const {
   return original.empty() || !publish_deny_.find(original, true);
 }
 
+[[gnu::cold]] std::vector<std::string> PermissionSet::reply() const {
+  if (!replies_to_inboxes_) return replies_->patterns();
+  std::vector<std::string> rules, allowed = subscribe_allow_.patterns();
+  if (allowed.empty()) allowed.emplace_back(">");
+  for (const std::string& rule : allowed) {
+    if (!may_match_inboxes(rule)) continue;
+    if (rule.starts_with(proto::kInboxStart)) {
+      rules.push_back(rule);
+      continue;
+    }
+    // A hub that does not know kAnyInbox still allows the usual inboxes.
+    for (const std::string_view first : {proto::kInboxStart, proto::kAnyInbox})
+      rules.emplace_back(first).append(rule == ">" ? ".>" : std::string_view(rule).substr(1));
+  }
+  for (const std::string& rule : subscribe_deny_.patterns())
+    if (may_match_inboxes(rule)) rules.emplace_back(proto::kDeniedReply).append(rule);
+  return rules;
+}
+
 bool PermissionSet::may_reply_to(std::string_view subject) const {
+  if (replies_to_inboxes_)
+    return subject.starts_with(proto::kInboxStart) && !has_empty_token(subject) &&
+           may_read(subject);
   if (replies_->find(subject, true)) return true;
   const std::string_view rest = proto::after_unreserved(subject);
   return !rest.empty() && replies_->find(std::string(proto::kAnyUnreserved).append(rest), true);
@@ -278,7 +316,7 @@ bool PermissionSet::may_receive(std::string_view subject, std::string_view queue
   if (filters_ && queue.empty() && !subscribe_allow_.empty() &&
       !subscribe_allow_.find(subject, true))
     return false;
-  return !denied(subject, queue);
+  return !denied(subject, queue) && !(hides_mqtt_state() && is_mqtt_state(subject));
 }
 
 std::vector<std::string> PermissionSet::readable() const {
@@ -299,7 +337,7 @@ bool PermissionSet::denied(std::string_view subject, std::string_view queue) con
 }
 
 bool PermissionSet::overlaps_deny(std::string_view subject, std::string_view queue) const {
-  if (filters_ && queue.empty()) return true;
+  if ((filters_ && queue.empty()) || (hides_mqtt_state() && is_mqtt_state(subject))) return true;
   const bool may_match_copies =
       denies_copies_ && (subject.starts_with('$') || subject.starts_with('*'));
   return (!queue.empty() || proto::has_wildcard(subject)) &&

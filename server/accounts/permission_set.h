@@ -62,10 +62,13 @@ class SubjectRules {
   bool as_mqtt_;
 };
 
+// As the only entry of Permissions::reply: the subjects that begin with "_INBOX", and that the `subscribe` rules allow.
+inline constexpr std::string_view kReadableInboxes = "*(readable-inboxes)";
+
 class PermissionSet : public std::enable_shared_from_this<PermissionSet> {
  public:
-  // A client's `deny` rule also covers the MQTT copies of its subjects (protocol/mqtt/copy_subjects.h). A link has its
-  // own rules for those.
+  // A client's `deny` rule also covers the MQTT copies of its subjects (protocol/mqtt/copy_subjects.h). With any such
+  // rule for subscriptions, it receives nothing else under "$MQTT.". A link has its own rules for those.
   enum class Holder : uint8_t { client, link };
 
   // `filters`: every subscription without a queue is granted, and gets only the messages that the rules allow.
@@ -83,6 +86,8 @@ class PermissionSet : public std::enable_shared_from_this<PermissionSet> {
   // True if a subscription that may_subscribe() allows can match denied subjects. The caller must
   // then check each message with may_receive().
   bool overlaps_deny(std::string_view subject, std::string_view queue) const;
+  // True if may_receive() has to check all messages under "$MQTT.", whichever subscription gets them.
+  bool hides_mqtt_state() const { return denies_copies_ && !subscribe_denied_.empty(); }
   bool may_receive(std::string_view subject, std::string_view queue) const;
   // Whether a subscription to `subject` itself would get its messages.
   bool may_read(std::string_view subject, std::string_view queue = {}) const {
@@ -93,7 +98,7 @@ class PermissionSet : public std::enable_shared_from_this<PermissionSet> {
   bool bounds_replies() const { return replies_ != nullptr; }
   // These three need bounds_replies(). `subject` is a literal.
   bool may_reply_to(std::string_view subject) const;
-  std::vector<std::string> reply() const { return replies_->patterns(); }
+  std::vector<std::string> reply() const;  // for proto::BoundedUser
   int64_t max_consumers() const { return max_consumers_; }
 
   // With `filters`, patterns that cover all that may_receive() allows without a queue. Empty: they cover everything.
@@ -127,7 +132,8 @@ class PermissionSet : public std::enable_shared_from_this<PermissionSet> {
   std::unique_ptr<const SubjectRules> replies_;  // null: all are allowed
   int64_t max_responses_, responses_expire_ns_, max_consumers_;
   bool filters_, denies_copies_, has_templates_ = false;
-  mutable MemoryCharge charge_;  // changed only by whoever empties unowned_bytes_
+  bool replies_to_inboxes_ = false;  // see kReadableInboxes
+  mutable MemoryCharge charge_;      // changed only by whoever empties unowned_bytes_
   mutable std::atomic<size_t> unowned_bytes_{0};
 };
 

@@ -1,6 +1,10 @@
 #include "server/accounts/sender_settings.h"
 
 #include <algorithm>
+#include <string_view>
+
+#include "server/accounts/account.h"
+#include "server/accounts/visitors.h"
 
 namespace pipit {
 
@@ -29,11 +33,17 @@ SenderAccounts SenderAccounts::of(const Options& options) {
   accounts.fronts = front_accounts(options);
   for (const auto& [name, role] : accounts.fronts) add(name);
   for (const OpenIdProvider& provider : options.authorization.openid) {
-    if (!provider.sender_header) continue;
-    if (provider.account.find("{{") == std::string::npos)
-      add(provider.account);
-    else
-      accounts.all = true;
+    const bool is_by_claim = provider.account.find("{{") != std::string::npos;
+    if (names_senders(provider, provider.permissions)) {
+      if (!is_by_claim) add(provider.account);
+      accounts.all |= is_by_claim;
+    } else if (provider.permissions == Permissions()) {
+      const std::string_view own = provider.account.empty() ? Accounts::kGlobal : provider.account;
+      for (const AccountOptions& account : options.account_options)
+        if ((is_by_claim || account.name == own) &&
+            names_senders(provider, account.default_permissions))
+          add(account.name);
+    }
   }
   return accounts;
 }

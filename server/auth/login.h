@@ -102,6 +102,7 @@ struct LoginGrant {
   // Unix time at which the client's token or JWT was issued. 0: unknown.
   int64_t issued_ns = 0;
   SenderSettings sender = {};
+  std::vector<SlowConsumerRule> slow_consumer = {};  // not used with `by_settings`
 };
 
 // The grant of a client whose credentials match those that `login` asks for.
@@ -129,6 +130,8 @@ struct AuthResult {
   std::string notice = {};
   // For `denied`: the authenticator has already counted the attempt in LoginDecision::failed_logins().
   bool is_counted = false;
+  // For `denied`: `reason` comes from the embedding program, and returns to it in the client's events.
+  bool is_reason_of_program = false;
 };
 
 // Posts late answers to the client's reactor. One for each server, which it outlives.

@@ -11,8 +11,11 @@
 #include "server/accounts/permission_sets.h"
 #include "server/accounts/topic_rules.h"
 #include "server/accounts/user_identity.h"
+#include "server/accounts/users.h"
+#include "server/accounts/visitors.h"
 #include "server/broker/broker.h"
 #include "server/broker/reactor.h"
+#include "server/config/config_slow_consumer.h"
 #include "server/threads/callback_scope.h"
 #include "transport/http/head.h"
 
@@ -23,8 +26,81 @@ struct LoginAnswerState {
   LoginDecision decision;
   std::shared_ptr<const Settings> settings;
   std::shared_ptr<PermissionSets> rights;
-  Protocol protocol;
+  WayIn way;
+  std::string client_id;  // see client_id_of()
 };
+
+namespace {
+
+// The result may contain templates.
+const Permissions& default_permissions_in(std::string_view account, const Settings& settings) {
+  static const Permissions kUnrestricted;
+  if (account.empty()) account = Accounts::kGlobal;
+  const AccountOptions* const found = settings.options_of_account(account);
+  if (found != nullptr && found->default_permissions != kUnrestricted)
+    return found->default_permissions;
+  return account == Accounts::kGlobal ? settings.options.authorization.default_permissions
+                                      : kUnrestricted;
+}
+
+// Ends a login when a reload changes the default permissions that it has taken.
+class DefaultPermissionsProof final : public LoginProof {
+ public:
+  DefaultPermissionsProof(std::string account, int64_t expires_ns, const Settings& settings)
+      : account_(std::move(account)), expires_ns_(expires_ns), defaults_(defaults_in(settings)) {}
+  State now(int64_t) const override { return {.error = {}, .expires_ns = expires_ns_}; }
+  // Equal permissions share one set.
+  bool holds_with(const Settings& now) const override { return defaults_in(now) == defaults_; }
+
+ private:
+  Rights defaults_in(const Settings& settings) const {
+    return settings.sets->get(default_permissions_in(account_, settings));
+  }
+
+  const std::string account_;
+  const int64_t expires_ns_;
+  const Rights defaults_;
+};
+
+std::string fault_of_login(const User& user, const Permissions& permissions,
+                           const Settings& settings) {
+  if (!user.account.empty() && !settings.has_account(user.account))
+    return "there is no account " + proto::quoted(user.account);
+  for (const std::string& type : user.connection_types)
+    if (!is_connection_type(type)) return proto::quoted(type) + " is not a connection type";
+  // Such a rule would deny nothing, because the user has no token.
+  if (user.permissions == Permissions())
+    for (const SubjectPermissions* const side : {&permissions.publish, &permissions.subscribe})
+      for (const std::string& rule : side->deny)
+        if (rule.find("{{") != rule.npos && rule.find("claim(") != rule.npos)
+          return "the default deny rule " + proto::quoted(rule) +
+                 " needs an OpenID token; give the user its own permissions";
+  const std::string fault = fault_of(permissions);
+  return fault.empty() ? fault_of_slow_consumer(user.slow_consumer) : fault;
+}
+
+LoginGrant grant_of_login(const User& user, const Permissions& permissions, int64_t expires_ns,
+                          const LoginAnswerState& login) {
+  LoginGrant grant{user.name, user.account, nullptr, expires_ns};
+  Permissions rules = with_topic_rules(permissions, login.way.protocol);
+  // The program's own permissions may contain text that the client has chosen, so they are no templates.
+  if (user.permissions == Permissions()) {
+    rules = expand_names(rules, {user.name, login.client_id});
+    grant.proof =
+        std::make_shared<const DefaultPermissionsProof>(user.account, expires_ns, *login.settings);
+  }
+  grant.sender = {user.sender_header, user.trust_sender_header,
+                  is_visitor_login(user.visitor, permissions)};
+  if (grant.sender.is_visitor) add_visitor_replies(rules);
+  grant.rights = login.rights->get(rules);
+  grant.proxy_required = user.proxy_required;
+  grant.rates = RateLimits::of(user);
+  grant.identity = identity_of(kProgramIssuer, user.name);
+  grant.slow_consumer = user.slow_consumer;
+  return grant;
+}
+
+}  // namespace
 
 LoginAnswer::LoginAnswer(std::shared_ptr<const LoginAnswerState> state) noexcept
     : state_(std::move(state)) {}
@@ -37,24 +113,32 @@ Result<void> LoginAnswer::accept(const User& user, int64_t expires_ns) const noe
   const auto invalid = [](std::string text) {
     return Error{Errc::invalid_argument, 0, kWhere, std::move(text)};
   };
-  if (!user.account.empty() && !state_->settings->has_account(user.account))
-    return invalid("there is no account " + proto::quoted(user.account));
-  if (std::string fault = fault_of(user.permissions); !fault.empty())
+  const Permissions& permissions = user.permissions != Permissions()
+                                       ? user.permissions
+                                       : default_permissions_in(user.account, *state_->settings);
+  if (std::string fault = fault_of_login(user, permissions, *state_->settings); !fault.empty())
     return invalid(std::move(fault));
   if (expires_ns < 0) return invalid("expires_ns must not be negative");
-  const Permissions rules = with_topic_rules(user.permissions, state_->protocol);
-  LoginGrant grant{user.name, user.account, state_->rights->get(rules), expires_ns};
-  grant.proxy_required = user.proxy_required;
-  grant.rates = RateLimits::of(user);
-  grant.identity = identity_of(kProgramIssuer, user.name);
-  grant.sender = {user.sender_header, user.trust_sender_header};
-  if (state_->decision.answer({AuthResult::Kind::accepted, std::move(grant)})) return {};
+  AuthResult verdict;
+  if (may_use(user, state_->way)) {
+    verdict.kind = AuthResult::Kind::accepted;
+    verdict.grant = grant_of_login(user, permissions, expires_ns, *state_);
+  } else {
+    verdict.reason.append("the connection_types of its user lack ")
+        .append(rules_of(state_->way).connection_type);
+    verdict.guess = false;
+    verdict.is_reason_of_program = true;
+  }
+  if (state_->decision.answer(std::move(verdict))) return {};
   return Error{Errc::closed, 0, kWhere,
                "the login was already answered, or the client has disconnected"};
 }
 
 void LoginAnswer::refuse(std::string_view reason) const noexcept {
-  state_->decision.deny(std::string(reason.empty() ? "on_login has refused it" : reason));
+  AuthResult verdict;
+  verdict.reason = reason.empty() ? "on_login has refused it" : reason;
+  verdict.is_reason_of_program = !reason.empty();
+  state_->decision.answer(std::move(verdict));
 }
 
 bool LoginAnswer::over() const noexcept { return state_->decision.over(); }
@@ -92,9 +176,9 @@ bool ProgramAuthenticator::authenticate(const Settings&,
                                request->headers};
     const CallbackScope scope;
     broker_.options.on_login(
-        attempt,
-        LoginAnswer(std::make_shared<const LoginAnswerState>(LoginAnswerState{
-            decision, broker_.settings(), broker_.permission_sets, request->way.protocol})));
+        attempt, LoginAnswer(std::make_shared<const LoginAnswerState>(LoginAnswerState{
+                     decision, broker_.settings(), broker_.permission_sets, request->way,
+                     std::string(client_id_of(request->way, given.name))})));
   });
   return true;
 }

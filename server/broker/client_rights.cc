@@ -2,6 +2,7 @@
 
 #include <utility>
 
+#include "server/broker/mqtt_subjects.h"
 #include "server/broker/reactor.h"
 #include "server/broker/served_subject.h"
 
@@ -18,7 +19,12 @@ void ClientRights::set(std::shared_ptr<const PermissionSet> permissions) {
     access_ = std::make_unique<Access>(std::move(permissions));
   else
     access_->change(std::move(permissions));
-  has_filter_ = false;
+  filter_ = access_ != nullptr && get()->hides_mqtt_state() ? Filter::mqtt : Filter::none;
+}
+
+bool ClientRights::is_hidden(std::string_view subject, const SubscriptionRecord& sub) const {
+  return (filter_ == Filter::all || subject.starts_with(kMqttSubjects)) &&
+         !access_->rights().may_receive(subject, sub.queue());
 }
 
 // Permissions apply to the subject that the message has after its domain is resolved.
@@ -45,8 +51,8 @@ bool ClientRights::may_subscribe(std::string_view subject, std::string_view queu
 }
 
 void ClientRights::note_subscription(std::string_view subject, std::string_view queue) {
-  if (has_filter_ || access_ == nullptr) return;
-  has_filter_ = access_->rights().overlaps_deny(subject, queue);
+  if (filter_ == Filter::all || access_ == nullptr) return;
+  if (access_->rights().overlaps_deny(subject, queue)) filter_ = Filter::all;
 }
 
 }  // namespace pipit

@@ -3,6 +3,7 @@
 //
 // Used on the thread of its reactor, which supplies the cache of verdicts, the clock and the JetStream domain.
 #pragma once
+#include <cstdint>
 #include <memory>
 #include <string_view>
 
@@ -39,17 +40,20 @@ class ClientRights {
   void note_subscription(std::string_view subject, std::string_view queue);
   // True if a message on `subject` must not reach `sub`.
   bool filters_out(std::string_view subject, const SubscriptionRecord& sub) const {
-    return has_filter_ && !access_->rights().may_receive(subject, sub.queue());
+    return filter_ != Filter::none && is_hidden(subject, sub);
   }
 
  private:
   bool check_publish(std::string_view subject, Reactor& reactor);
+  bool is_hidden(std::string_view subject, const SubscriptionRecord& sub) const;
   void add_request(std::string_view reply, Reactor& reactor);
 
   std::unique_ptr<Access> access_;
-  // A subscription overlaps a denied subject. From then on the messages of all subscriptions are checked, as in nats-server,
+  // `mqtt`: see PermissionSet::hides_mqtt_state().
+  // `all`: a subscription overlaps a denied subject. From then on the messages of all subscriptions are checked, as in nats-server,
   // because a consumer delivers stored messages to other subjects than their own.
-  bool has_filter_ = false;
+  enum class Filter : uint8_t { none, mqtt, all };
+  Filter filter_ = Filter::none;
 };
 
 }  // namespace pipit

@@ -18,8 +18,14 @@ void EventQueue::note(Endpoint& client, ConnectionEvent::Kind kind, std::string_
                               client.details().user,
                               reason,
                               client.way().protocol == Protocol::http};
-  events_.push_back(
-      {event, std::string(event.host), std::string(event.name), std::string(event.user)});
+  events_.push_back({event, std::string(event.host), std::string(event.name),
+                     std::string(event.user),
+                     std::string(event.cid == explained_cid_ ? explanation_ : event.reason)});
+}
+
+void EventQueue::explain(uint64_t cid, std::string_view reason) {
+  explained_cid_ = cid;
+  explanation_ = reason;
 }
 
 void EventQueue::announce_shutdown(Endpoint& client) {
@@ -35,6 +41,7 @@ void EventQueue::tell() {
     noted.event.host = noted.host;
     noted.event.name = noted.name;
     noted.event.user = noted.user;
+    noted.event.reason = noted.reason;
     callback_(noted.event);
   }
   telling_.clear();

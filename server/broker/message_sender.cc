@@ -87,6 +87,7 @@ SenderRules MessageSender::renew_rules(SenderSettings own, bool is_closing) cons
     broker.permits.remove(publisher);
   SenderRules now;
   now.is_named = own.is_named || port_names_senders(options, way);
+  now.drops_sender = now.is_named || own.is_visitor;
   const bool becomes_visitor = now.is_named || has_reply_list();
   now.any = becomes_visitor || publisher->publish_rate().any() ? 1 : 0;
   // A visitor may log in as a leaf node unless these have users of their own.
@@ -134,7 +135,7 @@ bool MessageSender::may_reply_to(std::string_view subject) const {
 }
 
 std::optional<std::string> MessageSender::rewrite_headers(std::string_view headers) const {
-  const bool drops_sender = !rules.is_trusted && (rules.is_named || account.guards_senders());
+  const bool drops_sender = !rules.is_trusted && (rules.drops_sender || account.guards_senders());
   // A leaf node writes this header for its own clients, who would escape their restrictions without it.
   const bool drops_requester = has_reply_list() || (drops_sender && !is_leaf());
   if (!is_visitor() && !(drops_sender && proto::may_name_sender(headers))) return std::nullopt;

@@ -1,6 +1,7 @@
 // MessageSender: the rules for one publisher's headers and reply subjects. It writes and removes the header Pipit-User
 // (User::sender_header), and checks the subjects to which the publisher can make others send (Permissions::reply).
 // A publisher with either setting is a *visitor*: every official client must be able to read its messages.
+// A login that is a visitor by accounts/visitors.h always has a `reply` list.
 //
 // Endpoint::sender() makes one for the moment: it is valid until the publisher's login, rights or account change.
 // Used on the thread of its reactor.
@@ -29,6 +30,8 @@ struct SenderRules {
   uint8_t any = 0;
   bool is_named : 1 = false;    // the server writes its identity into Pipit-User
   bool is_trusted : 1 = false;  // its own Pipit-User stays
+  bool drops_sender : 1 =
+      false;  // otherwise that header is removed, even if the account does not guard it
 };
 
 struct MessageSender {

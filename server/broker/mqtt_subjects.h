@@ -11,7 +11,7 @@
 
 namespace pipit {
 
-inline constexpr std::string_view kMqttSubjects = "$MQTT.",
+inline constexpr std::string_view kMqttSubjects = proto::mqtt::kServerSubjects,
                                   kMqttQueued = proto::mqtt::kQueuedCopies,
                                   kMqttRetained = proto::mqtt::kRetainedCopies;
 // This header carries the publisher's QoS on each message from an MQTT client.

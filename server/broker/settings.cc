@@ -211,8 +211,8 @@ bool Settings::same_logins(const Settings& other) const {
          options.mqtt.authorization == theirs.mqtt.authorization &&
          options.leafnodes.users == theirs.leafnodes.users &&
          options.leafnodes.account == theirs.leafnodes.account &&
-         // Users of an OpenID provider may have the default permissions of their account.
-         (options.authorization.openid.empty() ||
+         // Users of an OpenID provider or of on_login may have the default permissions of their account.
+         ((options.authorization.openid.empty() && options.on_login == nullptr) ||
           options.account_options == theirs.account_options);
 }
 

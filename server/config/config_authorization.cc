@@ -120,7 +120,7 @@ void AuthorizationReader::block(const ConfigValue& v, Authorization& out, bool w
       table[name] = defaults;
     walk(v, table, kAuthorizationNotBuilt, "authorization");
     read_openid(v, standard.value_or(Permissions()), out.openid, origins_, faults_);
-    if (standard) complete(out.users, first, *standard);
+    if (standard) complete(out.users, first, out.default_permissions = *standard);
     if (standard && *standard != Permissions() && out.users.size() == first && out.openid.empty())
       error(standard_at,
             "these permissions would restrict nobody, because they apply only to `users` and "
@@ -419,6 +419,9 @@ void validate_authorization(const Options& options, ConfigFaults& faults) {
     for (const std::string& type : user.connection_types)
       if (!is_connection_type(type))
         fault(at(user.connection_types), proto::quoted(type) + " is not a connection type");
+    if (user.visitor)
+      fault(at(user.name), "`visitor` applies only to the users of on_login; give " +
+                               proto::quoted(name) + " a `reply` list and `sender_header`");
     const SubjectPermissions &publish = user.permissions.publish,
                              &subscribe = user.permissions.subscribe;
     for (const auto& [list, with_queue] :

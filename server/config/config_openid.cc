@@ -19,6 +19,11 @@ class OpenIdReader : private LoginKeysReader {
  private:
   void provider(const ConfigValue& v, OpenIdProvider& out);
   void secrets(const ConfigValue& v, OpenIdProvider& out);
+  Handler optional_boolean(OptionalBool& out) {
+    return [this, &out](const ConfigValue& v) {
+      if (expect(v, Type::boolean)) set(out, v.boolean, v.at);
+    };
+  }
 
   const Permissions& standard_;
 };
@@ -50,7 +55,8 @@ void OpenIdReader::provider(const ConfigValue& v, OpenIdProvider& out) {
        [this, &out](const ConfigValue& value) { strings(value, out.audience_claims); }},
       {"keys_file", text(out.keys_file)},
       {"secret", [this, &out](const ConfigValue& value) { secrets(value, out); }},
-      {"sender_header", boolean(out.sender_header)},
+      {"sender_header", optional_boolean(out.sender_header)},
+      {"visitor", optional_boolean(out.visitor)},
       {"keys_url", text(out.keys_url)},
       {"keys_ca_file", text(out.keys_ca_file)},
       {"keys_timeout", seconds(out.keys_timeout_ns)},

@@ -94,7 +94,7 @@ inline constexpr auto kTableFor<User> = all<User>(
     taken("max_msgs_per_second", &User::max_msgs_per_second),
     taken("max_bytes_per_second", &User::max_bytes_per_second),
     taken("slow_consumer", &User::slow_consumer), taken("sender_header", &User::sender_header),
-    taken("trust_sender_header", &User::trust_sender_header));
+    taken("trust_sender_header", &User::trust_sender_header), taken("visitor", &User::visitor));
 
 template <>
 inline constexpr auto kTableFor<OpenIdProvider> = all<OpenIdProvider>(
@@ -112,7 +112,8 @@ inline constexpr auto kTableFor<OpenIdProvider> = all<OpenIdProvider>(
     taken("connection_types", &OpenIdProvider::connection_types),
     taken("max_msgs_per_second", &OpenIdProvider::max_msgs_per_second),
     taken("max_bytes_per_second", &OpenIdProvider::max_bytes_per_second),
-    taken("audience_claims", &OpenIdProvider::audience_claims));
+    taken("audience_claims", &OpenIdProvider::audience_claims),
+    taken("visitor", &OpenIdProvider::visitor));
 
 template <>
 inline constexpr auto kTableFor<Authorization> = all<Authorization>(
@@ -120,7 +121,8 @@ inline constexpr auto kTableFor<Authorization> = all<Authorization>(
     taken("token", &Authorization::token), taken("timeout", &Authorization::timeout_ns),
     taken("users", &Authorization::users), taken("no_auth_user", &Authorization::no_auth_user),
     taken("openid", &Authorization::openid),
-    taken("proxy_required", &Authorization::proxy_required));
+    taken("proxy_required", &Authorization::proxy_required),
+    taken("default_permissions", &Authorization::default_permissions));
 
 template <>
 inline constexpr auto kTableFor<TlsCertificate> = all<TlsCertificate>(

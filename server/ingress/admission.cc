@@ -12,6 +12,7 @@
 #include "server/accounts/permission_set.h"
 #include "server/auth/logins.h"
 #include "server/broker/broker.h"
+#include "server/broker/link_id.h"
 #include "server/buffers/memory/estimates.h"
 #include "server/ingress/admission_limits.h"
 #include "server/ingress/handshake.h"
@@ -389,6 +390,7 @@ void Admission::finish_login(const LoginRequest& request, AuthResult result) {
     }
     const std::string_view why = lacks_proxy ? kProxyRequired : result.reason;
     announce_refusal(result, why);
+    if (result.is_reason_of_program) reactor().events().explain(shown_number(client_.cid_), why);
     if (!result.notice.empty()) return deny_with_notice(why, result.notice);
     return deny(why, lacks_proxy ? CloseReason::proxy_required : CloseReason::auth_violation);
   }
@@ -441,6 +443,8 @@ void Admission::apply_grant(const LoginRequest& request, LoginGrant grant) {
   details.given = std::move(grant.given);
   details.set_own_limits(grant.limits);
   if (limits_ != nullptr || grant.rates != RateLimits()) limits().granted = grant.rates;
+  if (limits_ != nullptr || !grant.slow_consumer.empty())
+    limits().granted_slow_rules = std::move(grant.slow_consumer);
   if (!request.proxy.empty()) client_.edit_details().edit_peer().proxy = request.proxy;
   set_expiry(grant.expires_ns);
   client_.enter(grant.account);
@@ -627,6 +631,8 @@ void Admission::choose_slow_consumer_rules(std::vector<SlowConsumerRule> rules) 
 
 std::vector<SlowConsumerRule> Admission::slow_consumer_rules() const {
   if (limits_ != nullptr && !limits_->chosen_slow_rules.empty()) return limits_->chosen_slow_rules;
+  if (limits_ != nullptr && !limits_->granted_slow_rules.empty())
+    return limits_->granted_slow_rules;
   if (const User* const user = configured_user(); user != nullptr && !user->slow_consumer.empty())
     return user->slow_consumer;
   const auto account = client_.broker_.accounts.options(client_.account().name);

@@ -26,6 +26,7 @@ struct Admission::Limits {
   std::optional<int64_t> paid_until_ns;  // set if the next operation is charged: its start time
   int64_t presented_issued_ns = 0;       // see log_in_by_http()
   std::vector<SlowConsumerRule> chosen_slow_rules;
+  std::vector<SlowConsumerRule> granted_slow_rules;  // LoginGrant::slow_consumer
 };
 
 }  // namespace pipit

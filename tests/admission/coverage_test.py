@@ -25,6 +25,7 @@ STRUCTS = {"Options": ("server", r"max_\w+"), "WebsocketOptions": ("websocket", 
            "TlsOptions": ("tls", r"verify\w*|pinned\w*")}
 WITHOUT_RULE = {
     "user.name user.password user.nkey user.account": "the logins set them",
+    "user.visitor": "it only selects defaults for the rules of senders; see tests/rooms/visitor_defaults_test.py",
     "user.slow_consumer server.max_pending": "they are about a client that reads slowly",
     "server.max_control_line server.max_connect_line": "they limit the lines of the NATS protocol",
     "server.max_traced_msg_len": "it is about the log",

@@ -253,7 +253,8 @@ class LeafUsers(Login):
 
 class OnLogin(Login):
     name, authenticator = "on_login", "ProgramAuthenticator"
-    settable = ACCOUNT_TERMS | RATE_TERMS | SENDER_TERMS | {"user.permissions", "user.proxy_required", "user.expires"}
+    settable = ACCOUNT_TERMS | RATE_TERMS | SENDER_TERMS | {
+        "user.permissions", "user.proxy_required", "user.expires", "user.connection_types"}
     changeable = ACCOUNT_TERMS
     flags: tuple[str, ...] = ("--on_login",)
 
@@ -288,7 +289,8 @@ class OpenId(Login):
 
     def own_config(self) -> Config:
         provider = {"issuer": "provider", "audience": "another" if "user.revoked" in self.terms else "app",
-                    "keys_file": str(self.KEYS), "leeway": "0s", "account": "APP", **part(self.terms, "user")}
+                    "keys_file": str(self.KEYS), "leeway": "0s", "account": "APP", "visitor": False,
+                    **part(self.terms, "user")}
         return {**super().own_config(), "authorization": {"openid": provider}}
 
 

@@ -369,6 +369,44 @@ def case_deny_rules_cover_the_copies_of_messages():
         equal(keeper.flush(), [])
 
 
+def case_deny_rules_hide_sessions_and_unreleased_messages():
+    users = """mqtt { listen: 127.0.0.1:-1, no_auth_user: guest }
+    authorization { users: [ { user: all }, { user: guest, permissions { subscribe { deny: "doors.>" } } } ] }"""
+    with server(users) as home:
+        trusted, guest, reader = (NatsClient(home.port(), user=user) for user in ("all", "guest", "guest"))
+        trusted.subscribe("$MQTT.>")
+        guest.subscribe("$MQTT.>")
+        lamp = device(home, "lamp", clean=False)
+        lamp.subscribe("lamps/#", qos=2)
+        shared = device(home, "shared", clean=False, user="all", password="")
+        shared.subscribe("$share/g/doors/#", qos=1)
+        shared.goodbye()
+        panel = device(home, "panel", clean=False)
+        panel.publish("doors/code", "1234", qos=2)
+        panel.publish("lamps/code", "on", qos=2, retain=True)
+        equal([message.payload for message in lamp.take(1)], [b"on"])
+
+        def subjects_until_the_copy(client):
+            seen = []
+            while b"$MQTT.rmsgs.lamps.code" not in seen:
+                seen.append(client.next().subject)
+            return seen
+
+        seen = subjects_until_the_copy(trusted)
+        check(all(any(each.startswith(kind) for each in seen) for kind in (b"$MQTT.sess.", b"$MQTT.qos2.in.")), seen)
+        equal([each for each in subjects_until_the_copy(guest) if not each.endswith(b"msgs.lamps.code")], [])
+
+        # A consumer delivers the records to an inbox, under their own subjects.
+        config = {"deliver_subject": reader.new_inbox().decode(), "ack_policy": "none", "name": "spy"}
+        made = trusted.request("$JS.API.CONSUMER.CREATE.$MQTT_sess.spy",
+                               json.dumps({"stream_name": "$MQTT_sess", "config": config}))
+        check(b'"error"' not in made.data, made)
+        trusted.subscribe(config["deliver_subject"], 3)
+        trusted.publish(config["deliver_subject"], "end")
+        trusted.flush()
+        equal(reader.next().data, b"end")
+
+
 def main():
     cases = [(name[5:].replace("_", " "), case) for name, case in globals().items() if name.startswith("case_")]
     tap([(name, case) for name, case in cases if len(sys.argv) < 3 or sys.argv[2] in name], at_once=2)

@@ -395,7 +395,7 @@ rows(as_if_started, USERS, see.talk(*FORGES, headers=True, **AS_JOE), *USER, sen
 rows(as_if_started, {**BASE, "authorization": {"users": [*JOE_ALONE, {"user": "ann", "password": "y", "sender_header": True}]}},
      see.talk(*FORGES, headers=True, **AS_JOE), *USER, trust_sender_header=True)
 rows(as_if_started, OPENID, see.talk(*FORGES[:1], "SUB b 2", FORGES[1], headers=True, auth_token=TOKEN),
-     "authorization.openid.", sender_header=True)
+     "authorization.openid.", sender_header=True, visitor=True)
 SECRET, SHARED = "s" * 32, b64url(b'{"alg":"HS256"}') + "." + CLAIMS.partition(".")[2]
 rows(as_if_started, OPENID, see.talk(auth_token=f"{SHARED}.{b64url(hmac.digest(SECRET.encode(), SHARED.encode(), 'sha256'))}"),
      "authorization.openid.", secret=SECRET)
@@ -553,6 +553,8 @@ rows(replaces_the_remote, changed(EDGE, {REMOTE[1] + "outbox.subjects": ["a"]}),
 # No key of a configuration file sets these fields, so they have no row.
 WITHOUT_KEY = (
     r"dont_listen|loop|config_file|jetstream\.account",  # programs set them; tests/server/reload_test.cc
+    r"authorization\.users\.visitor",  # for on_login
+    r"(\w+\.)?authorization\.default_permissions\..*",  # for on_login; tests/server/login_settings_test.cc
     r"account_options\.\w+\.(token|token_required)",  # JWTs of accounts set them
     r"(websocket|mqtt)\.authorization\.(users\..*|openid\..*|proxy_required)",  # only at the top level
     r"\w+\.tls\.ended_by_proxy",  # only at the top level

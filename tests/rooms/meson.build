@@ -14,7 +14,7 @@ if get_option('mqtt').allowed() and sodium.found()
   endforeach
 endif
 if get_option('mqtt').allowed() and sodium.found() and tls_found
-  foreach name : ['bytes', 'headers', 'logins']
+  foreach name : ['bytes', 'defaults', 'headers', 'logins']
     test('rooms, visitor ' + name, python, args: [files('visitor_' + name + '_test.py'), pipit], env: python_env,
       suite: ['process', 'rooms'], protocol: 'tap', timeout: 180)
   endforeach

@@ -1,7 +1,8 @@
-// The official JavaScript client works as a visitor with `reply` and `sender_header`.
+// The official JavaScript client works as a visitor with `reply` and `sender_header`, and with an OpenID token and its default inbox.
 //
 //   node --test-reporter=tap senders.test.mjs
 import assert from "node:assert/strict";
+import { createHmac } from "node:crypto";
 import { createRequire } from "node:module";
 import { after, before, test } from "node:test";
 import { Broker } from "../interop/broker.mjs";
@@ -13,6 +14,7 @@ const { Kvm } = require("@nats-io/kv");
 const { Objm } = require("@nats-io/obj");
 globalThis.WebSocket = require("ws").WebSocket;
 
+const kSecret = "a shared secret of thirty-two bytes or more";
 // As in docs/SECURITY.md.
 const authorization = `users: [
   { user: backend, password: pw }
@@ -21,7 +23,9 @@ const authorization = `users: [
                 "$JS.API.DIRECT.GET.OBJ_files.>", "$JS.API.CONSUMER.CREATE.KV_settings.*.$KV.settings.{{name()}}.>"
                 "$JS.API.CONSUMER.CREATE.OBJ_files.>", "$JS.API.CONSUMER.CREATE.CHAT.>", "$JS.API.CONSUMER.INFO.>"
                 "$JS.API.CONSUMER.DELETE.>", "$JS.API.CONSUMER.MSG.NEXT.>", "$JS.ACK.>", "$JS.FC.>"]
-      subscribe: "_INBOX.{{name()}}.>", reply: "_INBOX.{{name()}}.>" } } ]`;
+      subscribe: "_INBOX.{{name()}}.>", reply: "_INBOX.{{name()}}.>" } } ]
+  openid { issuer: login, audience: chat, secret: "${kSecret}"
+    permissions { publish: ["whoami", "$KV.cart.>", "$JS.API.INFO", "$JS.API.STREAM.INFO.*", "$JS.API.CONSUMER.>"], subscribe: "_INBOX.>" } }`;
 
 let broker, backend, ann;
 before(async () => {
@@ -66,4 +70,21 @@ test("a visitor reads by an ordered consumer, and acknowledges for its own", asy
   await manager.consumers.add("CHAT", { name: "own", ack_policy: "explicit" });
   assert.equal(await (await (await jetstream(ann).consumers.get("CHAT", "own")).next()).ackAck(), true);
   await assert.rejects(manager.consumers.add("CHAT", { name: "kept", durable_name: "kept", ack_policy: "explicit" }), /only ephemeral/);
+});
+
+test("a user with a token needs no further keys for requests and buckets", async (t) => {
+  const signed = [{ alg: "HS256" }, { iss: "login", aud: "chat", sub: "eva", exp: 2 ** 32 }]
+    .map((part) => Buffer.from(JSON.stringify(part)).toString("base64url")).join(".");
+  const token = `${signed}.${createHmac("sha256", kSecret).update(signed).digest("base64url")}`;
+  const eva = await wsconnect({ servers: broker.websocketUrl, token });
+  t.after(() => eva.close());
+  backend.subscribe("whoami", { callback: (_, message) => message.respond(message.headers.get("Pipit-User")) });
+  await new Kvm(backend).create("cart");
+  assert.equal((await eva.request("whoami", "", { timeout: 60_000 })).string(), "login#eva");
+  const cart = await new Kvm(eva).open("cart");
+  const changes = (await cart.watch())[Symbol.asyncIterator]();
+  await cart.put("tea", "2");
+  assert.equal((await changes.next()).value.string(), "2");
+  const manager = await jetstreamManager(eva);
+  await assert.rejects(manager.consumers.add("KV_cart", { deliver_subject: "doors.open", ack_policy: "none" }), /reply subjects/);
 });

@@ -61,6 +61,7 @@ embed_tests = executable('embed_tests', embed_stream_files, windows ? [] : ['con
   'client_memory_test.cc', 'client_service_test.cc', 'client_sharing_test.cc',
   'client_test.cc', 'client_threads_test.cc', 'events_test.cc', 'handover_test.cc', 'login_callback_test.cc',
   'connect_test.cc', 'leafnodes_test.cc', 'no_delay_test.cc', 'reconnect_test.cc', 'reload_test.cc', 'run_modes_test.cc',
+  'login_settings_test.cc',
   'parts_test.cc', 'server_life_test.cc', get_option('jetstream') ? ['await_test.cc', 'connect_acks_test.cc'] : [],
   include_directories: build_root, dependencies: [server, test_main, test_support, threads, libuv, tls_client],
   cpp_args: coroutine_args, override_options: light)

@@ -7,8 +7,10 @@
 #include <algorithm>
 #include <random>
 #include <string>
+#include <utility>
 #include <vector>
 
+#include "protocol/sender_headers.h"
 #include "protocol/subject.h"
 #include "server/accounts/access.h"
 #include "server/accounts/permission_cache.h"
@@ -120,6 +122,46 @@ TEST_CASE("a client's deny rule covers the MQTT copies of its subjects, and a li
   CHECK(client.permissions() == rules);
   CHECK_FALSE(
       PermissionSet({.publish = {.allow = {"doors.>"}}}).may_publish("$MQTT.msgs.doors.open"));
+}
+
+TEST_CASE("a client with a deny rule receives only copies under $MQTT") {
+  const Permissions rules{.subscribe = {.deny = {"doors.>"}}};
+  const PermissionSet client(rules), link(rules, false, PermissionSet::Holder::link);
+  const PermissionSet publisher({.publish = {.deny = {"doors.>"}}});
+  for (const char* const subject : {"$MQTT.sess.abc", "$MQTT.qos2.in.abc.1", "$MQTT.stream.S",
+                                    "$MQTT.msgs.$MQTT.share.abc.doors.open"}) {
+    CHECK_FALSE(client.may_receive(subject, {}));
+    CHECK(link.may_receive(subject, {}));
+    CHECK(publisher.may_receive(subject, {}));
+  }
+  CHECK(client.may_subscribe("$MQTT.>", {}));
+  CHECK(client.overlaps_deny("$MQTT.sess.>", {}));
+}
+
+TEST_CASE("the server and JetStream agree on the default reply subjects of a visitor") {
+  const auto allowed_of = [](SubjectPermissions subscribe) {
+    const PermissionSet rights(
+        {.subscribe = std::move(subscribe), .reply = {std::string(kReadableInboxes)}});
+    const std::string headers = "NATS/1.0\r\nPipit-Requester: " +
+                                proto::BoundedUser::header_value_of("ann", 1, rights.reply()) +
+                                "\r\n\r\n";
+    const proto::BoundedUser user = proto::BoundedUser::of(headers).value_or(proto::BoundedUser());
+    std::string allowed;
+    for (const char* const subject :
+         {"_INBOX.ann.1", "_INBOX.ben.1", "_INBOX_a.ann.1", "_INBOX..1", "doors.ann.1"}) {
+      CHECK(user.may_send_to(subject) == rights.may_reply_to(subject));
+      allowed += rights.may_reply_to(subject) ? '1' : '0';
+    }
+    return allowed;
+  };
+  CHECK(allowed_of({}) == "11100");
+  CHECK(allowed_of({.allow = {"doors.>"}}) == "00000");
+  CHECK(allowed_of({.allow = {"_INBOX.ann.>", "doors.>"}}) == "10000");
+  CHECK(allowed_of({.allow = {"_INBOX_a.>", "_INBOX.> workers"}}) == "00100");
+  CHECK(allowed_of({.allow = {"*.ann.>"}}) == "10100");
+  CHECK(allowed_of({.allow = {">"}, .deny = {"*.ben.*", "_INBOX.ann.> workers"}}) == "10100");
+  CHECK(allowed_of({.deny = {"_INBOX.>"}}) == "00100");
+  CHECK(allowed_of({.deny = {">"}}) == "00000");
 }
 
 TEST_CASE("rights agree with a naive reading of the rules") {

@@ -3,11 +3,13 @@
 import base64
 import contextlib
 import random
+import re
 import socket
 from dataclasses import dataclass
 from urllib.parse import quote_from_bytes
 
 from tests.mqtt.device import Device, Message
+from tests.support.nats_client import Message as NatsMessage
 from tests.support.nats_client import NatsClient
 from tests.support.server_process import WebSocket, connected
 
@@ -19,6 +21,17 @@ STATUSES = [b"", b" 100 Idle Heartbeat", b" 100 FlowControl Request", b" 503", b
 RESPONSE_TOPIC, CONTENT_TYPE, CORRELATION, USER_PROPERTY = 0x08, 0x03, 0x09, 0x26
 # The server may close a connection for any of these bytes. The clients raise an AssertionError for that, and for -ERR.
 REFUSED = (OSError, AssertionError)
+VERSION_LINE = re.compile(rb"(NATS/1\.0( \d{3}( [ -~]*)?)?)?")
+
+
+def is_readable(message: NatsMessage) -> bool:
+    """What the strictest of the official clients need."""
+    try:
+        names, headers = (message.subject + message.reply).decode(), message.headers.decode()
+    except UnicodeDecodeError:
+        return False
+    return (not re.search("[\x00-\x20\x7f]", names) and not re.search("[\r\n]", headers.replace("\r\n", ""))
+            and bool(VERSION_LINE.fullmatch(message.headers.partition(b"\r\n")[0])))
 
 
 def basic_login(user: str, password: str) -> str:
@@ -37,6 +50,7 @@ class Visitor:
     ports: dict[str, int]
     secret: str
     user: str = ""
+    websocket_share: float = 0.3  # of the attempts in the NATS protocol
     last: object = None  # the latest attempt, for the report of a failure
 
     def junk(self, percent: int = 100) -> bytes:
@@ -67,7 +81,7 @@ class Visitor:
             self.rng.choice([self.by_nats] * 4 + [self.by_mqtt] * 3 + [self.by_http])(prefix.encode())
 
     def by_nats(self, prefix: bytes) -> None:
-        line = WebSocket(self.ports["websocket"]) if self.rng.random() < 0.3 else None
+        line = WebSocket(self.ports["websocket"]) if self.rng.random() < self.websocket_share else None
         subject = prefix + b"." + self.junk(35)
         reply = self.rng.choice([b"", b"_INBOX." + self.junk(70), self.junk(), b"_INBOX." + b"x" * (4080 - len(subject))])
         self.last = data = self.rng.choice([

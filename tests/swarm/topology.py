@@ -17,7 +17,8 @@ LOGINS = f"""no_auth_user: app
 authorization {{ timeout: 60, users: [ {{ user: app, password: app }} ]
   openid: [ {{ issuer: "{ISSUER}", audience: chat, secret: "{SECRET}", sender_header: true }}
     {{ issuer: "{ROOMS_ISSUER}", audience: chat, secret: "{SECRET}", permissions {{
-      publish: ["page_access.{{{{claim(rooms)}}}}"], subscribe: ["page_access.{{{{claim(rooms)}}}}", "_INBOX.>"] }} }} ] }}"""
+      publish: ["page_access.{{{{claim(rooms)}}}}"], subscribe: ["page_access.{{{{claim(rooms)}}}}", "_INBOX.>"] }} }}
+    @PROVIDERS@ ] }}"""
 
 
 def choose_hub(world: World, choice: str, pipit_name: str) -> Node:
@@ -87,6 +88,7 @@ class Site:
 
     def __init__(self, world: World) -> None:
         self._lists: dict[str, list[str]] = defaultdict(list)
+        self.providers: list[str] = []  # further `openid` blocks
         fronts = world.choices.pick("fronts", [0, 0, 1, 2])
         self.hub = choose_hub(world, "site_hub", "site") if fronts else world.node("site")
         leaves = [Leaf(world, f"front{number + 1}", self.hub) for number in range(fronts)]
@@ -104,7 +106,7 @@ class Site:
         for node in web_servers:
             node.configure("http_api: true", "websocket")
             node.configure(f"compression: {world.choices.chance('page_compression')}", "websocket")
-            node.configure(LOGINS)
+            node.configure(lambda: LOGINS.replace("@PROVIDERS@", "\n".join(self.providers)))
             node.configure(self._config)
 
     def serve(self, workload: Workload, **lists: list[str]) -> None:

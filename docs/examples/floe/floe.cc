@@ -238,7 +238,6 @@ void log_in(const pipit::LoginAttempt& attempt, const pipit::LoginAnswer& answer
   const std::string inbox = "_INBOX." + user.name + ".>";
   user.permissions.publish.allow = {"game.join", "game.input"};
   user.permissions.subscribe.allow = {"game.world", inbox};
-  user.permissions.reply = {inbox};
   (void)answer.accept(user);  // it fails only if the page has left
 }
 

@@ -140,7 +140,7 @@ struct AccountOptions {
   std::vector<ServiceImport> service_imports = {};
   TraceOptions trace = {};
   std::vector<SlowConsumerRule> slow_consumer = {};  // empty: those of Options
-  // For users of an OpenID provider whose `permissions` are empty.
+  // For users of an OpenID provider or of Options::on_login whose `permissions` are empty.
   Permissions default_permissions = {};
   RoomOptions rooms = {};
   bool operator==(const AccountOptions&) const = default;

@@ -14,6 +14,20 @@ namespace pipit {
 inline constexpr int64_t kNsPerMs = 1'000'000;
 inline constexpr int64_t kNsPerSecond = 1'000'000'000;
 
+// A boolean option whose default depends on other options. It converts to false until it is set.
+class OptionalBool {
+ public:
+  constexpr OptionalBool() = default;
+  constexpr OptionalBool(bool value) : is_set_(true), value_(value) {}  // NOLINT: implicit
+  constexpr operator bool() const { return value_; }                    // NOLINT: implicit
+  constexpr bool value_or(bool fallback) const { return is_set_ ? value_ : fallback; }
+  constexpr bool operator==(const OptionalBool&) const = default;
+  constexpr bool operator==(bool other) const { return value_ == other; }
+
+ private:
+  bool is_set_ = false, value_ = false;
+};
+
 // The IP versions that a listener accepts. With `any`, the hosts "", "0.0.0.0" and "::" accept both.
 enum class AddressFamily : uint8_t { any, ipv4, ipv6 };
 
@@ -38,7 +52,8 @@ struct Permissions {
   int64_t responses_expire_ns = 120 * kNsPerSecond;  // time for these replies; negative: no limit
   // The subjects to which the user may make the server or a service send: reply subjects, MQTT
   // response topics, delivery subjects of consumers, destinations of traces and schedules. Empty:
-  // all. A user with such a list creates only ephemeral consumers, and uses only its own.
+  // all, except for a visitor: see User::visitor. A user with such a list creates only ephemeral
+  // consumers, and uses only its own.
   std::vector<std::string> reply = {};
   int64_t max_consumers = 20;  // that a user with `reply` may have at a time
   bool operator==(const Permissions&) const = default;
@@ -65,6 +80,11 @@ struct User {
   // removes that header from the messages of the account's other clients.
   bool sender_header = false;
   bool trust_sender_header = false;  // Pipit-User stays in the messages that this user passes on
+  // Only for LoginAnswer::accept(). Not set: true if the user's permissions restrict `publish`. A
+  // visitor's subjects and headers are checked, and it cannot set Pipit-User without
+  // `trust_sender_header`. Its default `reply` list has the subjects that begin with "_INBOX" and
+  // to which it may subscribe.
+  OptionalBool visitor = {};
   bool operator==(const User&) const = default;
 };
 
@@ -89,7 +109,8 @@ struct OpenIdProvider {
   int64_t keys_timeout_ns = 10 * kNsPerSecond;  // of one attempt to fetch the keys
   // A shared secret of at least 32 bytes, for tokens that are signed by HS256. Keys may be set, too.
   std::string secret = {};
-  bool sender_header = false;  // see User. The identity of a token is "ISSUER#SUB"
+  // See User. Not set: true for visitors. The identity of a token is "ISSUER#SUB".
+  OptionalBool sender_header = {};
   // Secrets that are accepted beside `secret`, so that it can be replaced while tokens are in use.
   std::vector<std::string> other_secrets = {};
   // Claims of a token that presence shows to everybody in the user's rooms, such as "picture".
@@ -100,6 +121,8 @@ struct OpenIdProvider {
   int64_t max_bytes_per_second = -1;
   // The first of these claims that a token has must contain one of `audience`.
   std::vector<std::string> audience_claims = {"aud"};
+  // See User. For visitors, empty `connection_types` mean STANDARD, WEBSOCKET and IN_PROCESS.
+  OptionalBool visitor = {};
   bool operator==(const OpenIdProvider&) const = default;
 };
 
@@ -117,6 +140,9 @@ struct Authorization {
   // Only in Options::authorization: clients with the single password or token may only connect
   // through a proxy with one of Options::proxy_keys.
   bool proxy_required = false;
+  // Only in Options::authorization: for users of Options::on_login in the global account that have no
+  // permissions. AccountOptions::default_permissions take precedence.
+  Permissions default_permissions = {};
 
   bool required() const {
     return !user.empty() || !password.empty() || !token.empty() || !users.empty() ||

@@ -61,13 +61,15 @@ class PIPIT_API LoginAnswer {
   LoginAnswer& operator=(const LoginAnswer&) noexcept;
   ~LoginAnswer();
 
-  // Accepts the client as `user`, of which the name (for the log and monitoring), account,
-  // permissions and rate limits are used. `expires_ns`: the Unix time at which the client is
-  // disconnected; 0: never. Errc::invalid_argument: `user` is not valid, and the client still waits
-  // for an answer. Errc::closed: the login was answered before, or the client has left.
+  // Accepts the client as `user`. All fields apply except `password` and `nkey`, so
+  // `connection_types` and `proxy_required` may still refuse the client. A user without permissions
+  // gets the default permissions of its account, and must log in again if a reload changes them.
+  // `expires_ns`: the Unix time at which the client is disconnected; 0: never.
+  // Errc::invalid_argument: `user` is not valid, and the client still waits for an answer.
+  // Errc::closed: the login was answered before, or the client has left.
   Result<void> accept(const User& user, int64_t expires_ns = 0) const noexcept;
-  // Refuses the client. `reason` appears in the log; the client gets "Authorization Violation"
-  // only.
+  // Refuses the client. `reason` appears in the log and in the client's ConnectionEvents; the client
+  // gets "Authorization Violation" only.
   void refuse(std::string_view reason) const noexcept;
   // True if an answer has no effect any more: the login was answered, or the client has left.
   bool over() const noexcept;

@@ -1,25 +1,14 @@
-"""A visitor sends arbitrary bytes. Subscribers, a stream and a link stay readable, and the work goes on."""
+"""A visitor sends arbitrary bytes. Subscribers, a stream and a link stay readable, and the work goes on.
 
-import re
+One visitor may use every subject and protocol. The other logs in by one of the manual's public `openid` blocks.
+"""
 
+from tests.rooms.public_providers import PUBLIC_PROVIDERS
 from tests.rooms.shared_secret import hs256_token
-from tests.support.hostile_bytes import Visitor
-from tests.support.nats_client import Message
+from tests.support.hostile_bytes import Visitor, is_readable
 from tests.swarm.connection import Connection
 from tests.swarm.topology import Site
 from tests.swarm.workload import Workload
-
-VERSION_LINE = re.compile(rb"(NATS/1\.0( \d{3}( [ -~]*)?)?)?")
-
-
-def is_readable(message: Message) -> bool:
-    """What the strictest of the official clients need."""
-    try:
-        names, headers = (message.subject + message.reply).decode(), message.headers.decode()
-    except UnicodeDecodeError:
-        return False
-    return (not re.search("[\x00-\x20\x7f]", names) and not re.search("[\r\n]", headers.replace("\r\n", ""))
-            and bool(VERSION_LINE.fullmatch(message.headers.partition(b"\r\n")[0])))
 
 
 class HostileVisitor(Workload):
@@ -28,6 +17,8 @@ class HostileVisitor(Workload):
     def configure(self) -> None:
         self.site = self.world.shared(Site)
         self.site.serve(self)
+        self.provider = PUBLIC_PROVIDERS[self.world.choices.pick("public_provider", list(PUBLIC_PROVIDERS))]
+        self.site.providers.append(self.provider.block(self.name, self.name))
         self.web_server = self.site.web_servers[0]
         self.ports = {"nats": self.web_server.port(), "websocket": self.web_server.port("websocket"),
                       "mqtt": self.web_server.listen("mqtt")}
@@ -39,6 +30,7 @@ class HostileVisitor(Workload):
         for reader in self.readers:
             reader.subscribe(f"{self.name}.>")
         self.visitor = Visitor(self.random, self.ports, hs256_token(sub="visitor"))
+        self.page = Visitor(self.random, self.ports, self.provider.token(self.name), websocket_share=0.9)
         self.ordinary = 0
 
     def run(self) -> None:
@@ -46,6 +38,7 @@ class HostileVisitor(Workload):
             # Earlier releases pass these bytes on.
             if not any(node.lives[-1].is_old_release for node in (self.site.hub, self.web_server)):
                 self.visitor.attempt(self.name)
+                self.page.attempt(self.provider.subject_under(self.name).rpartition(".")[0])
 
     def read(self, reader: Connection) -> set[bytes]:
         payloads = set()

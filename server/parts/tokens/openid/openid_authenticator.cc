@@ -10,7 +10,7 @@
 #include "protocol/sha256.h"
 #include "server/accounts/topic_rules.h"
 #include "server/accounts/user_identity.h"
-#include "server/accounts/users.h"
+#include "server/accounts/visitors.h"
 #include "server/auth/logins.h"
 #include "server/broker/broker.h"
 #include "server/parts/tokens/openid/claim_template.h"
@@ -68,14 +68,17 @@ Result<Permissions> permissions_of_client(const Permissions& templates,
                                           const OpenIdProvider& provider,
                                           const openid::TokenClaims& claims, ClientNames names,
                                           std::vector<std::string>& left_out) {
-  return openid::expand_permissions(
+  Result<Permissions> permissions = openid::expand_permissions(
       names.client_id.empty() ? templates : with_topic_rules(templates, Protocol::mqtt), claims,
       left_out, names, provider.user);
+  if (permissions.ok() && is_visitor_login(provider.visitor, templates))
+    add_visitor_replies(permissions.value());
+  return permissions;
 }
 
 // Valid until the provider's settings change; among its secrets, only the one that signed the token
 // matters. The claims are not kept, so the account's default permissions change in place only if
-// they use no claims.
+// they use no claims, and if the user does not become or cease to be a visitor.
 class OpenIdProof : public LoginProof {
  public:
   OpenIdProof(std::shared_ptr<const OpenIdAuthenticator::Terms> terms, int64_t expires_ns,
@@ -100,7 +103,10 @@ class OpenIdProof : public LoginProof {
       return (terms_->secret.empty() || std::ranges::count(secrets, terms_->secret) > 0) &&
              without_secrets(provider) == terms_->provider;
     };
+    const OptionalBool visitor = terms_->provider.visitor;
     return std::ranges::any_of(now.options.authorization.openid, accepts) &&
+           is_visitor_login(visitor, templates_in(now)) ==
+               is_visitor_login(visitor, terms_->permissions) &&
            (templates_in(now) == terms_->permissions ||
             (names_ != nullptr && !has_claim_templates(templates_in(now))));
   }
@@ -390,9 +396,6 @@ AuthResult OpenIdAuthenticator::weigh(const Login& login, const openid::OpenIdTo
     return denied_for_claim(mistake);
   if (std::string fault = openid::fault_of_claims(claims, provider, token_time_s()); !fault.empty())
     return denied_without_guess(std::move(fault));
-  if (!connection_allowed(provider.connection_types, login.way))
-    return denied_without_guess("the connection_types of its openid block lack " +
-                                std::string(rules_of(login.way).connection_type));
 
   AuthResult verdict{AuthResult::Kind::accepted};
   auto user = openid::expand_name(provider.user, claims);
@@ -406,6 +409,9 @@ AuthResult OpenIdAuthenticator::weigh(const Login& login, const openid::OpenIdTo
     return turned_away("there is no account " + proto::quoted(account.value()) + " for the token");
   std::vector<std::string> left_out;
   const Permissions& templates = permissions_for(provider, account.value(), now);
+  if (!admits_way(provider, templates, login.way))
+    return denied_without_guess("the connection_types of its openid block lack " +
+                                std::string(rules_of(login.way).connection_type));
   auto permissions =
       permissions_of_client(templates, provider, claims, {user.value(), login.client_id}, left_out);
   if (!permissions.ok()) return denied_for_claim(permissions.take_error().text);
@@ -420,7 +426,8 @@ AuthResult OpenIdAuthenticator::weigh(const Login& login, const openid::OpenIdTo
   if (const std::vector<std::string> subject = claims.values("sub"); subject.size() == 1)
     verdict.grant.identity = identity_of(provider.issuer, subject.front());
   verdict.grant.issued_ns = openid::issued_at_ns(claims);
-  verdict.grant.sender.is_named = provider.sender_header;
+  verdict.grant.sender.is_named = names_senders(provider, templates);
+  verdict.grant.sender.is_visitor = is_visitor_login(provider.visitor, templates);
   verdict.grant.rates = RateLimits::of(provider);
   verdict.grant.rights = broker_.permission_sets->get(permissions.value());
   verdict.grant.expires_ns = openid::end_of_login_ns(claims, provider);

@@ -5,8 +5,10 @@
 #include <vector>
 
 #include "protocol/quote.h"
+#include "server/accounts/account.h"
 #include "server/accounts/permission_set.h"
 #include "server/accounts/users.h"
+#include "server/accounts/visitors.h"
 #include "server/accounts/way_in.h"
 #include "server/config/config_origins.h"
 #include "server/parts/tokens/https/web_address.h"
@@ -122,7 +124,14 @@ void warn_if_shadowed(const Options& options, const OpenIdProvider& provider,
 void warn_if_mqtt_is_open(const Options& options, const OpenIdProvider& provider,
                           ConfigFaults& faults) {
   const auto is_mqtt = [](WayIn way) { return way.protocol == Protocol::mqtt; };
-  if (!provider.connection_types.empty() || std::ranges::none_of(open_ways(options), is_mqtt))
+  const auto account = std::ranges::find(
+      options.account_options, provider.account.empty() ? Accounts::kGlobal : provider.account,
+      &AccountOptions::name);
+  const bool has_defaults =
+      provider.permissions == Permissions() && account != options.account_options.end();
+  if (!provider.connection_types.empty() || std::ranges::none_of(open_ways(options), is_mqtt) ||
+      !admits_way(provider, has_defaults ? account->default_permissions : provider.permissions,
+                  kMqttTcp))
     return;
   faults.notices.push_back(
       error_at(position_of(options, provider.issuer, options.authorization.openid),
