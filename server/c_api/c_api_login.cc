@@ -1,10 +1,12 @@
 // The C wrappers for pipit/login.h.
+#include <cstdint>
 #include <string>
 #include <utility>
 #include <vector>
 
 #include "pipit/login.h"
 #include "server/c_api/c_api.h"
+#include "server/c_api/c_api_options.h"
 
 struct pipit_answer {
   pipit::LoginAnswer answer;
@@ -21,6 +23,40 @@ bool copy(const pipit_subjects& given, std::vector<std::string>& out) {
     out.emplace_back(view(given.patterns[i]));
   }
   return true;
+}
+
+void read_permission_options(OptionReader& options, Permissions& to) {
+  options.read("publish.allow", to.publish.allow);
+  options.read("publish.deny", to.publish.deny);
+  options.read("subscribe.allow", to.subscribe.allow);
+  options.read("subscribe.deny", to.subscribe.deny);
+  options.read("reply", to.reply);
+  options.read("max_consumers", to.max_consumers);
+  options.read("max_responses", to.max_responses);
+  int64_t expire_ms = to.responses_expire_ns / kNsPerMs;
+  options.read("responses_expire_ms", expire_ms);
+  const bool is_unlimited = expire_ms < 0 || expire_ms > INT64_MAX / kNsPerMs;
+  to.responses_expire_ns = is_unlimited ? -1 : expire_ms * kNsPerMs;
+}
+
+Result<void> accept_by_options(const LoginAnswer& answer, const pipit_options* given) {
+  OptionReader options(given);
+  User user;
+  int64_t expires_ns = 0;
+  options.read("name", user.name);
+  options.read("account", user.account);
+  options.read("expires_ns", expires_ns);
+  options.read("visitor", user.visitor);
+  options.read("sender_header", user.sender_header);
+  options.read("trust_sender_header", user.trust_sender_header);
+  options.read("connection_types", user.connection_types);
+  options.read("proxy_required", user.proxy_required);
+  options.read("max_msgs_per_second", user.max_msgs_per_second);
+  options.read("max_bytes_per_second", user.max_bytes_per_second);
+  options.read("slow_consumer", user.slow_consumer);
+  read_permission_options(options, user.permissions);
+  PIPIT_TRY(options.finish("a login"));
+  return answer.accept(user, expires_ns);
 }
 
 const LoginAttempt* attempt_of(const pipit_login* login) {
@@ -77,6 +113,12 @@ int pipit_login_accept(const pipit_answer* answer, const pipit_user* user, pipit
   }
   return c::answer(err, __func__,
                    answer->answer.accept(in, user == nullptr ? 0 : user->expires_ns));
+}
+
+int pipit_login_accept_with_options(const pipit_answer* answer, const pipit_options* options,
+                                    pipit_error* err) {
+  if (answer == nullptr) return invalid(err, __func__, kNullHandle);
+  return c::answer(err, __func__, accept_by_options(answer->answer, options));
 }
 
 int pipit_login_refuse(const pipit_answer* answer, pipit_str reason, pipit_error* err) {

@@ -40,15 +40,7 @@ void read_common_options(OptionReader& options, Settings& to) {
 void read_in_process_options(OptionReader& options, ClientOptions& to) {
   read_common_options(options, to);
   options.read("account", to.account);
-  std::vector<std::string> rules;
-  options.read("slow_consumer", rules);
-  for (const std::string& rule : rules) {
-    const size_t space = rule.find(' ');
-    if (space == std::string::npos) return options.reject("slow_consumer", "\"SUBJECT ACTION\"");
-    const size_t action = options.choose("slow_consumer", rule.substr(space + 1),
-                                         {"disconnect", "drop_oldest", "keep_newest"});
-    to.slow_consumer.push_back({rule.substr(0, space), static_cast<SlowConsumer>(action)});
-  }
+  options.read("slow_consumer", to.slow_consumer);
 }
 
 void read_tls_options(OptionReader& options, ClientTls& to) {

@@ -28,6 +28,22 @@ void OptionReader::read(std::string_view name, bool& out) {
   if (std::string text; read(name, text)) out = choose(name, text, {"false", "true"}) == 1;
 }
 
+void OptionReader::read(std::string_view name, OptionalBool& out) {
+  if (std::string text; read(name, text)) out = choose(name, text, {"false", "true"}) == 1;
+}
+
+void OptionReader::read(std::string_view name, std::vector<SlowConsumerRule>& out) {
+  std::vector<std::string> rules;
+  read(name, rules);
+  for (const std::string& rule : rules) {
+    const size_t space = rule.find(' ');
+    if (space == std::string::npos) return reject(name, "\"SUBJECT ACTION\"");
+    const size_t action =
+        choose(name, rule.substr(space + 1), {"disconnect", "drop_oldest", "keep_newest"});
+    out.push_back({rule.substr(0, space), static_cast<SlowConsumer>(action)});
+  }
+}
+
 void OptionReader::read(std::string_view name, std::chrono::milliseconds& out) {
   int64_t count = out.count();
   read(name, count);

@@ -12,6 +12,8 @@
 #include <utility>
 #include <vector>
 
+#include "pipit/listener.h"
+#include "pipit/slow_consumer.h"
 #include "server/c_api/c_api.h"
 
 struct pipit_options {
@@ -39,6 +41,9 @@ class OptionReader {
   // Returns whether the option is set. The last value counts.
   bool read(std::string_view name, std::string& out);
   void read(std::string_view name, bool& out);
+  void read(std::string_view name, OptionalBool& out);
+  // Each value is a subject, a space and an action.
+  void read(std::string_view name, std::vector<SlowConsumerRule>& out);
   void read(std::string_view name, std::chrono::milliseconds& out);
   template <std::integral Number>
   void read(std::string_view name, Number& out) {

@@ -2,6 +2,7 @@
 add_languages('c', native: false)
 c_options = ['c_std=c11', 'warning_level=3', 'werror=true']
 c_tests = {'c_api_test': ['fast', 'threads'], 'c_sync_test': ['fast', 'threads'], 'c_wrong_use_test': ['fast']}
+c_tests += {'c_login_test': ['fast', 'threads']}
 if get_option('jetstream')
   c_tests += {'c_close_order_test': ['fast', 'threads'], 'c_no_wait_test': ['fast', 'threads']}
   c_tests += {'c_callbacks_test': ['fast'], 'c_options_test': ['fast', 'threads'], 'c_streams_test': ['fast', 'threads']}

@@ -161,7 +161,8 @@ typedef struct {
   size_t count;
 } pipit_subjects;
 
-/* All fields zero: a user without a name, in the global account, who may do everything. */
+/* All fields zero: a user without a name, in the global account, with its default permissions.
+ * pipit_login_accept_with_options() has further settings. */
 typedef struct {
   pipit_str name;
   pipit_str account; /* an account of the configuration; empty: the global account */
@@ -174,7 +175,7 @@ typedef struct {
  * the client still waits. PIPIT_CLOSED: it was answered before or has left, or the server stopped. */
 PIPIT_API int pipit_login_accept(const pipit_answer* answer, const pipit_user* user,
                                  pipit_error* err);
-/* [any] Refuses the client. `reason` appears in the log only. */
+/* [any] Refuses the client. `reason` appears in the log and in on_event; the client does not get it. */
 PIPIT_API int pipit_login_refuse(const pipit_answer* answer, pipit_str reason, pipit_error* err);
 /* [any] Returns 1 if an answer has no effect any more, or if `answer` is null. */
 PIPIT_API int pipit_login_over(const pipit_answer* answer);
@@ -427,6 +428,15 @@ PIPIT_API int pipit_options_on_status(pipit_options* options, pipit_on_status on
 PIPIT_API int pipit_options_on_credentials(pipit_options* options,
                                            pipit_on_credentials on_credentials, void* ctx,
                                            pipit_release release, pipit_error* err);
+
+/* [any] As pipit_login_accept(). The options correspond to the fields of User and Permissions; [] marks lists.
+ *
+ *   name, account, expires_ns (Unix time), visitor, sender_header, trust_sender_header,
+ *   publish.allow[], publish.deny[], subscribe.allow[], subscribe.deny[], reply[], max_consumers,
+ *   max_responses, responses_expire_ms, connection_types[], proxy_required, max_msgs_per_second,
+ *   max_bytes_per_second, slow_consumer[] (a subject and an action, such as "price.* keep_newest") */
+PIPIT_API int pipit_login_accept_with_options(const pipit_answer* answer,
+                                              const pipit_options* options, pipit_error* err);
 
 /* -- Clients of both kinds -- */
 
