@@ -329,6 +329,7 @@ Result<void> Manager::remove_messages(const SetupRef& stream,
     if (!removed || removed.value().seq == 0) continue;
     has_removed = true;
     ticket = removed.value().ticket;
+    stream->note_removal(range.last);
   }
   if (!has_removed) return {};
   PIPIT_TRY(commits_.wait(ticket, stream->ack_when));

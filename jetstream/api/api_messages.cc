@@ -62,6 +62,7 @@ ApiOutcome Api::message_delete(ApiCall& call) {
     awaited.add_writes_of(*stream);
     return api_error(JsErr::sequence_not_found, std::to_string(request.seq));
   }
+  stream->note_removal(request.seq);
   awaited = {};
   awaited.add(ticket, stream->ack_when);
   pending_.set(call.state, kRemovesMessages);

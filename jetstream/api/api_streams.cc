@@ -12,7 +12,9 @@
 #include "jetstream/config/stream_config_json.h"
 #include "jetstream/formats/api_types.h"
 #include "jetstream/setup/pattern_set.h"
+#include "jetstream/setup/purge_log.h"
 #include "jetstream/store/memory_store.h"
+#include "protocol/headers.h"
 #include "protocol/subject.h"
 
 namespace pipit::js {
@@ -49,6 +51,19 @@ struct Selection {
 };
 
 ApiOutcome invalid_json(const std::string& fault) { return api_error(JsErr::invalid_json, fault); }
+
+// Ends PurgeLog::begin(). `below`: as in Store::purge().
+void note_purge(const StreamSetup& stream, const std::string& filter, uint64_t below,
+                bool has_removed) {
+  if (!has_removed) return stream.purges->add(filter, 0);
+  uint64_t through = *stream.edited_through;
+  if (below > 0) through = std::min(through, below - 1);
+  if (!proto::has_wildcard(filter))
+    if (const auto kept = stream.store->find_first(stream.id, filter); kept && kept.value() > 0)
+      through = std::min(through, kept.value() - 1);
+  stream.purges->add(filter, through);
+  stream.note_removal(through);
+}
 
 }  // namespace
 
@@ -149,6 +164,8 @@ ApiOutcome Api::stream_info(ApiCall& call) {
   call.json.field("total", total).field("offset", offset).field("limit", limit);
   report(call, *stream, WithServer::yes, &details);
   if (!settings_.domain.empty()) call.json.field("domain", settings_.domain);
+  if (proto::header_value(call.headers, kPurgesHeader))
+    call.json.field(kPurgesField, stream->purges->text());
   call.json.key("cluster").begin_object().field("leader", settings_.server_name).end_object();
   catalogue_.followers().write(call.json, *stream);
   call.json.field("ts", proto::format_unix_ns(clock_.wall_ns()));
@@ -220,18 +237,20 @@ ApiOutcome Api::stream_purge(ApiCall& call) {
   if (worker_ != nullptr && !call.state.request.reply.empty()) filter.pause = &pause;
   catalogue_.homes().catch_up(stream->name());
   const auto before = stream->store->committed(stream->id);
+  const bool all = request.filter.empty() || request.filter == ">";
   uint64_t count = 0;
   const auto purge = [&]() -> Result<store::Ticket> {
     const auto earlier = stream->store->state_now(stream->id);
     stream->note_edit();
+    if (!all) stream->purges->begin(request.filter);
     const auto purged = stream->store->purge(stream->id, filter, request.seq, request.keep);
     stream->note_edit();  // the purge may include messages that were stored meanwhile
+    if (!all) note_purge(*stream, request.filter, request.seq, !purged || purged.value().seq > 0);
     if (!purged) return purged.error();
     count = purged.value().seq;
     if (stream->memory_store != nullptr) (void)stream->memory_store->forget_ids(stream->id);
     const auto state = stream->store->state(stream->id);
     // A sequence behind the end moves the end.
-    const bool all = request.filter.empty() || request.filter == ">";
     if (request.seq > 0 && all && state && request.seq > state.value().last_seq + 1)
       if (const auto skipped = stream->store->skip(stream->id, request.seq - 1, 0); skipped)
         return skipped.value().ticket;
@@ -243,10 +262,12 @@ ApiOutcome Api::stream_purge(ApiCall& call) {
   call.state.awaited.add(purge(), stream->ack_when);
   pending_.set(call.state, kRemovesMessages);
   call.state.awaits_deletion = true;
-  call.state.then = [this, stream, count, pattern = request.filter,
+  call.state.then = [this, stream, count, all, pattern = request.filter,
                      committed_seq = before ? before.value().last_seq : 0](
                         ApiCall& next, const Result<void>& committed) -> ApiOutcome {
     if (!committed) return stream_error(JsErr::purge_failed, committed.error());
+    if (!all && count > 0)
+      save_purges(*stream);  // earlier, a full disk would fail the purge with it
     consumers_.purged(stream, pattern, committed_seq);
     next.json.field("success", true).field("purged", count);
     return {};

@@ -142,6 +142,7 @@ Result<void> Catalogue::recover(store::Clock& clock) {
     setup->restored_ns = stored->restored_ns;
     const auto committed = stores_.file.committed(id);
     *setup->edited_through = committed ? committed.value().last_seq : UINT64_MAX;
+    load_purges(*setup);
     derive(*setup);
     // Releases up to 0.7.0 have stored no implied window. If this write fails, the next start repeats it.
     if (has_implied_window(setup->config) && kept.value().duplicate_window_ns == 0) {

@@ -5,6 +5,7 @@
 #include <utility>
 
 #include "jetstream/read/displacing_subjects.h"
+#include "jetstream/read/latest_read.h"
 #include "jetstream/setup/pattern_set.h"
 #include "protocol/subject.h"
 
@@ -36,6 +37,13 @@ uint64_t edited_through(const StreamSetup& stream) {
   return has_other_removals ? UINT64_MAX : stream.edited_through->load();
 }
 
+// A purge removes the oldest messages of a subject first. So a reader of one subject needs the log only on a copy, which may still
+// have the purged ones.
+uint64_t purged_through(const StreamSetup& stream, const HistoryQuery& query) {
+  if (!query.wants_gaps || !(stream.config.mirror || proto::has_wildcard(query.subject))) return 0;
+  return stream.purges->purged_through(query.subject);
+}
+
 }  // namespace
 
 class HistoryRead::Work {
@@ -46,6 +54,7 @@ class HistoryRead::Work {
         query_(query),
         snapshot_(std::move(snapshot)),
         edited_through_(edited_through(stream)),
+        purged_through_(purged_through(stream, query)),
         filter_(filter_for(query)),
         older_(*snapshot_, filter_, {1, query.position}, Want::last,
                finds_previous() ? query.count + 1 : 0),
@@ -156,6 +165,14 @@ class HistoryRead::Work {
         range < batch_.messages.size() ? batch_.messages[range].seq - 1 : batch_.through;
     batch_.gaps[range] = HistoryGap::none;
     if (after >= last) return true;
+    if (after < purged_through_) {
+      auto all = snapshot_->has_all({after + 1, std::min(last, purged_through_)});
+      if (!all) return all;
+      if (!all.value()) {
+        batch_.gaps[range] = HistoryGap::possible;
+        return true;
+      }
+    }
     Result<bool> is_spared = false;
     if (!stream_.config.allow_msg_ttl) is_spared = is_spared_by_stream_limits(range, after);
     if (!is_spared) return is_spared;
@@ -205,6 +222,7 @@ class HistoryRead::Work {
   const HistoryQuery& query_;
   const std::unique_ptr<store::Snapshot> snapshot_;
   const uint64_t edited_through_;  // read after the snapshot, so it covers each edit in it
+  const uint64_t purged_through_;  // likewise
   const store::SubjectFilter filter_;
   RangeSearch older_, newer_;              // up to the position, and after it
   std::optional<RangeSearch> before_gap_;  // for a match that shows that the gap had none
@@ -221,6 +239,15 @@ HistoryRead::HistoryRead(SetupRef stream, HistoryQuery query)
 HistoryRead::~HistoryRead() = default;
 
 std::optional<Result<HistoryBatch>> HistoryRead::step(RangeSearch::Now now) {
+  if (query_.pass) {
+    if (pass_ == nullptr)
+      pass_ = std::make_unique<LatestRead>(*stream_, query_, filter_for(query_));
+    Result<bool> done = pass_->run(now, now() + kStepNs);
+    if (done && !done.value()) return std::nullopt;
+    const std::unique_ptr<LatestRead> pass = std::move(pass_);
+    if (!done) return Result<HistoryBatch>(done.take_error());
+    return Result<HistoryBatch>(std::move(pass->batch()));
+  }
   if (work_ == nullptr) {
     // This precedes the snapshot, so that a message that is removed in between leaves a gap.
     if (query_.since_ns != 0) {

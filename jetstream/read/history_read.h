@@ -28,6 +28,20 @@ struct OriginRemovals {
   std::shared_ptr<const std::atomic<bool>> is_outdated = nullptr;
 };
 
+// The subjects whose 32-bit hash lies from `first` to `first + span`.
+struct SubjectSlice {
+  uint32_t first = 0, span = UINT32_MAX;
+  bool is_whole() const { return span == UINT32_MAX; }
+};
+
+// One read of a pass (latest_read.h).
+struct PassQuery {
+  // The subjects to read, each followed by a line feed. Empty: it lists those of `slice` that have a message after the position.
+  std::string subjects;
+  SubjectSlice slice;
+  size_t max_subjects = 0;  // the slice is halved until it has no more
+};
+
 struct HistoryQuery {
   std::string subject;  // may have wildcards
   // Hides the messages for whose subject it returns false. If it is null, all are visible.
@@ -43,6 +57,8 @@ struct HistoryQuery {
   // Not 0: in place of `position`, the batch starts with the first message from this Unix time on.
   int64_t since_ns = 0;
   OriginRemovals origin = {};
+  // If set, the batch has only the newest message of each subject. `count`, `since_ns` and gaps do not apply.
+  std::optional<PassQuery> pass = {};
 };
 
 // Whether limits may have removed matching messages from a range. A stream does not remember the subjects of removed messages.
@@ -61,7 +77,16 @@ struct HistoryBatch {
   // ranges between its messages, and the one after `previous`, which it never leaves undecided if `count` is 1.
   std::vector<HistoryGap> gaps;
   uint64_t position = 0;  // that of the query, or the one that was found for its `since_ns`
+
+  // For a pass. `messages` follow the order of its subjects, and cover the first `examined` bytes of them.
+  size_t examined = 0;
+  // Only a list sets these, and `through`.
+  std::string subjects;  // as in PassQuery
+  SubjectSlice slice;
+  uint64_t first_seq = 0;  // of the stream
 };
+
+class LatestRead;
 
 // One query, answered from one snapshot of the stream. One thread at a time.
 class HistoryRead {
@@ -80,7 +105,9 @@ class HistoryRead {
 
   const SetupRef stream_;
   HistoryQuery query_;
-  std::unique_ptr<Work> work_;  // exists from the first step to the last
+  // One of them exists from the first step to the last.
+  std::unique_ptr<Work> work_;
+  std::unique_ptr<LatestRead> pass_;
 };
 
 }  // namespace pipit::js

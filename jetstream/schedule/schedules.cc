@@ -240,6 +240,7 @@ bool Schedules::finish_last(const StreamSetup& setup) {
       return false;
     if (next == "purge") {
       if (!setup.store->purge(setup.id, {subject, {}}, last_seq_, 0)) return false;
+      setup.note_removal();
     } else if (const auto kept = setup.store->last(setup.schedules, subject); kept.has_failed()) {
       return false;
     } else if (kept.is_found()) {

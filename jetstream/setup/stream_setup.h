@@ -11,6 +11,7 @@
 #include "jetstream/config/internal_streams.h"
 #include "jetstream/config/stream_config.h"
 #include "jetstream/setup/consumer_list.h"
+#include "jetstream/setup/purge_log.h"
 #include "jetstream/setup/refused_publishes.h"
 #include "jetstream/store/commits.h"
 #include "jetstream/store/store.h"
@@ -25,6 +26,12 @@ class MemoryStore;
 
 using store::AckWhen;
 using store::CommitOutcome;
+
+// Counts the removals that neither a newer message of the subject nor the stream's first sequence reveals.
+struct HiddenRemovals {
+  std::atomic<uint64_t> count{0};
+  std::atomic<store::Ticket> ticket{0};  // commits all counted ones; it is written before `count`
+};
 
 struct StreamSetup {
   StreamConfig config;
@@ -58,7 +65,13 @@ struct StreamSetup {
   // restoring the stream counts as such an edit. The same one over all updates.
   std::shared_ptr<std::atomic<uint64_t>> edited_through =
       std::make_shared<std::atomic<uint64_t>>(0);
+  // Both stay the same over all updates.
+  std::shared_ptr<PurgeLog> purges = std::make_shared<PurgeLog>();
+  std::shared_ptr<HiddenRemovals> hidden_removals = std::make_shared<HiddenRemovals>();
 
+  // Call it after messages up to `last_seq` were removed, unless newer ones of their subjects replace them. Limits of the
+  // whole stream and acknowledgements need no call.
+  void note_removal(uint64_t last_seq = UINT64_MAX) const;
   // Call it before readers can see the edit.
   void note_edit() const {
     const auto state = store->state(id);

@@ -49,8 +49,9 @@ void ExcessMarkers::remove_due(const StreamSetup& stream, Instant now, uint64_t 
 // Older values are removed too, or the key would have a value again.
 void ExcessMarkers::remove_oldest(const StreamSetup& stream, uint64_t failures) {
   const Marker& marker = markers_.front();
-  if (marker.failures == failures)
-    (void)stream.store->purge(stream.id, {marker.subject, {}}, marker.seq + 1, 0);
+  if (marker.failures == failures &&
+      stream.store->purge(stream.id, {marker.subject, {}}, marker.seq + 1, 0))
+    stream.note_removal(marker.seq);
   markers_.pop_front();
 }
 

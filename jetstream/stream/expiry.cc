@@ -38,6 +38,7 @@ Outcome remove_due(const StreamSetup& setup, int64_t now_ns, size_t limit,
     while (end < list.size() && list[end].seq == list[end - 1].seq + 1) ++end;
     const auto removed = setup.store->expire(setup.id, {list[at].seq, list[end - 1].seq});
     if (!removed && removed.error().code != Errc::invalid_argument) return {false, false};
+    setup.note_removal(list[end - 1].seq);
     at = end;
   }
   return {true, list.size() == limit};
@@ -107,6 +108,7 @@ bool expire_message(const StreamSetup& setup, const store::Due& due, const Expir
   const auto removed =
       marker ? setup.store->remove(setup.id, range, false) : setup.store->expire(setup.id, range);
   if (!removed && removed.error().code != Errc::invalid_argument) return false;
+  setup.note_removal(due.seq);
   if (marker) append(due.subject, headers);
   return true;
 }

@@ -33,7 +33,9 @@ Result<void> delete_for(const StreamSetup& setup, const store::StoredMessage& me
   const auto roll_up = [&](const store::SubjectFilter& filter) -> Result<void> {
     const auto step = setup.store->roll_up(setup.id, filter, message.seq);
     if (!step) return step.error();
-    if (step.value().seq > 0) deleted = step.value();
+    if (step.value().seq == 0) return {};
+    deleted = step.value();
+    if (filter.literal != message.subject) setup.note_removal(message.seq - 1);
     return {};
   };
   const PublishHeaders asks(message.headers);

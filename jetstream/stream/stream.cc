@@ -341,6 +341,7 @@ bool Stream::roll_up(Publish& publish, store::Receipt& receipt) {
                                 : setup_->store->roll_up(setup_->id, filter, receipt.seq);
   if (!purged && in_pieces && purged.error().code == Errc::timeout) return false;
   count_deletion(publish, purged, receipt);
+  if (filter.matches) setup_->note_removal();
   return !in_pieces || !purged || from >= receipt.seq;
 }
 
@@ -415,6 +416,7 @@ void Stream::mind_schedules(Publish& publish, store::Receipt& receipt) {
   if (request.purges.empty()) return;
   count_deletion(publish, setup_->store->roll_up(setup_->id, {request.purges, {}}, receipt.seq),
                  receipt);
+  setup_->note_removal();
 }
 
 bool Stream::may_run(const proto::Permit& permit, std::string_view source) {

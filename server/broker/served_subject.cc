@@ -24,9 +24,13 @@ ServedSubject ServedSubject::read(std::string_view subject) {
       if (is_there) digits.remove_suffix(suffix.size());
       return is_there;
     };
-    if (served.kind == Kind::last || served.kind == Kind::after)
-      served.wants_mark = take_suffix("+mark");
-    if (served.kind == Kind::after) served.is_time = take_suffix("ms");
+    if (served.kind == Kind::after || served.kind == Kind::events)
+      served.wants_latest = take_suffix("+latest");
+    if (!served.wants_latest) {
+      if (served.kind == Kind::last || served.kind == Kind::after)
+        served.wants_mark = take_suffix("+mark");
+      if (served.kind == Kind::after) served.is_time = take_suffix("ms");
+    }
     const auto [end, error] = std::from_chars(digits.data(), digits.data() + digits.size(), value);
     return error == std::errc() && end == digits.data() + digits.size();
   };

@@ -3,12 +3,13 @@
 //   SUB $PIPIT.LAST.<count>.<inner>                      the last stored messages, then the new ones
 //   SUB $PIPIT.AFTER.<sequence>.<inner>                  those after a sequence, then the new ones
 //   SUB $PIPIT.AFTER.<Unix time>ms.<inner>               those from a time on, then the new ones
+//   SUB $PIPIT.AFTER.<sequence>+latest.<inner>           the newest one of each subject, kept current; see latest_passes.h
 //   SUB $PIPIT.EVENTS.<stream>.<id>.<sequence>.<inner>   the same for an event stream; `$PIPIT.NEW.<stream>.<inner>`: new ones
 //   SUB $PIPIT.PRESENCE.<inner>                          who is subscribed; `$PIPIT.COUNT.<inner>`: how many
 //   PUB $PIPIT.BEFORE.<sequence>.<count>.<inner>         a request for older stored messages
 //
-// With `+mark` after the number of LAST or AFTER, the subscription also gets one marker when it has caught up. The suffix adds no
-// token, so deny rules match as they do without it.
+// With `+mark` after the number of LAST or AFTER, the subscription also gets one marker when it has caught up. Neither suffix adds a
+// token, so deny rules match as they do without them.
 //
 // The right to subscribe to the inner subject allows all of them. Such subscriptions are not in the account's trie, so no
 // published message reaches them, and leaf links do not learn of them. A permission for the whole subject also allows presence
@@ -29,6 +30,7 @@ struct ServedSubject {
   Kind kind = Kind::none;
   bool is_count = false;        // of Kind::presence
   bool wants_mark = false;      // of Kind::last and Kind::after
+  bool wants_latest = false;    // of Kind::after and Kind::events
   bool is_time = false;         // of Kind::after: `sequence` is in Unix milliseconds
   std::string_view inner = {};  // empty if a token is missing, or a number is invalid
   std::string_view stream = {};

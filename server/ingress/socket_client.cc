@@ -10,6 +10,7 @@
 #include "server/broker/backpressure/slow_consumer.h"
 #include "server/broker/reactor.h"
 #include "server/broker/reserved_names.h"
+#include "server/broker/served_subject.h"
 #include "server/crypto/identity.h"
 #include "server/ingress/traced_payload.h"
 
@@ -94,8 +95,10 @@ void SocketClient::on_room() {
 bool SocketClient::has_room(size_t bytes) {
   if (!blocked_ && outbound_.pending() + bytes > unchecked_max_) flush();
   paced_ = true;
-  if (blocked_) served().await_room();
-  return !blocked_;
+  if (late_ != nullptr && late_->has_latest ? !reads_too_slowly() : !blocked_) return true;
+  served().await_room();
+  if (!blocked_) await_receipt();
+  return false;
 }
 
 WriteRule SocketClient::write_rule() const {
@@ -144,7 +147,7 @@ void SocketClient::apply_slow_rules() {
     late_ = std::make_unique<SlowReader>(*this);
   }
   late_->messages.change_rules(rules, to_size(now.options.max_pending));
-  stream_->keep_unsent_below(rules.empty() ? 0 : ConflationQueue::kUnsentMax);
+  stream_->keep_unsent_below(rules.empty() && !late_->has_latest ? 0 : ConflationQueue::kUnsentMax);
 }
 
 void SocketClient::renew_unchecked_max() {
@@ -215,6 +218,7 @@ void SocketClient::send_late_until(bool (SocketClient::*has_enough)() const) {
   if (!late.empty()) await_receipt();
   renew_unchecked_max();
   count_buffers();
+  if (late_->has_latest) served().notify_room();
 }
 
 // ---- Refusals and traces.
@@ -236,6 +240,10 @@ SubscribeError SocketClient::subscribe_and_log(std::string_view subject, std::st
     log_refusal(line);
   } else if (error) {
     log_refusal(error.text);
+  } else if (ServedSubject::of_subscription(subject).wants_latest) [[unlikely]] {
+    if (late_ == nullptr) late_ = std::make_unique<SlowReader>(*this);
+    late_->has_latest = true;
+    stream_->keep_unsent_below(ConflationQueue::kUnsentMax);
   }
   return error;
 }

@@ -41,7 +41,8 @@ class SocketClient : public SocketEndpoint<SocketClient> {
     ConflationQueue messages;
     ReadReceipts receipts;            // only NATS has PINGs
     MemberTimer<SocketClient> timer;  // resumes sending to the client
-    bool catching_up = false;         // what is delivered now has waited in `messages`
+    bool has_latest = false;   // it has subscribed to latest values, which must not age in buffers
+    bool catching_up = false;  // what is delivered now has waited in `messages`
     bool owes =
         false;  // a message that must not be dropped waits in Outbound: write_deadline holds
   };

@@ -285,7 +285,7 @@ void Connection::flush() {
 }
 
 void Connection::ask_for_receipt() {
-  if (stats_.traffic().out_msgs > 0 && late_->messages.has_rules() &&
+  if (stats_.traffic().out_msgs > 0 && (late_->messages.has_rules() || late_->has_latest) &&
       late_->receipts.wants_ping(outbound_.pending(), reactor_.now_ns()))
     append_ping();
 }
@@ -295,7 +295,8 @@ void Connection::on_receipt() {
     append_ping();
     queued();
   }
-  if (!late_->messages.empty()) reactor_.timers().arm(late_->timer, reactor_.after(0));
+  if (!late_->messages.empty() || late_->has_latest)
+    reactor_.timers().arm(late_->timer, reactor_.after(0));
 }
 
 void Connection::before_close() {

@@ -179,8 +179,14 @@ void Connection::on_publish(bool with_headers) {
 
 void Connection::on_subscribe() {
   const proto::Args& args = parser_.args();
+  const bool had_latest = late_ != nullptr && late_->has_latest;
   const SubscribeError error = subscribe_and_log(args.subject, args.queue, args.sid);
   error ? send_error(error.text) : send_ok();
+  // ReadReceipts must measure the round trip before the first pass fills the buffers.
+  if (!had_latest && late_ != nullptr && late_->has_latest && !closing_) {
+    append_ping();
+    queued();
+  }
 }
 
 void Connection::on_unsubscribe() {

@@ -276,13 +276,46 @@ def a_busy_neighbour_of_a_wildcard(hub: str) -> None:
             equal([each.gap for each in take(following(front, "AFTER.1", "chat.ann.*"), 2)], ["", ""])
 
 
+def a_purge_of_copied_messages(hub: str) -> None:
+    with Site(BINARY, hub, streams={}) as site:
+        site.create_stream("CHAT", subjects=["chat.*"], max_msgs_per_subject=3)
+        for seq, room in enumerate("abbbbba", 1):
+            store(site.backend, f"chat.{room}", seq)
+        front = site.front()
+        await_history(client := front.backend(), [4, 5, 6], "chat.b")
+        site.api("STREAM.PURGE.CHAT", filter="chat.b")
+        await_history(client, [1, 7], "chat.*")
+        equal(take(following(front, "AFTER.1", "chat.*")), [Stored("7", 7, 1, "removed")])
+
+
+def a_purge_during_an_outage(hub: str) -> None:
+    """The copy never gets the purged messages, and still has each reader's previous one."""
+    for limit in -1, 2:
+        with Site(BINARY, hub, streams={}, minute_s=60) as site:
+            site.create_stream("CHAT", subjects=["chat.>"], max_msgs_per_subject=limit)
+            front = site.front()
+            pages = [following(front, "AFTER.0", f"chat.{subject}") for subject in ("ben.*", "ann.*", "ann.new")]
+            for subject in "ben.new", "ann.read", "ann.new":
+                store(site.backend, f"chat.{subject}", "old")
+            equal([take(page, count)[-1].seq for page, count in zip(pages, (1, 2, 1), strict=True)], [1, 3, 3])
+            front.line.cut()
+            front.await_line("down")
+            store(site.backend, "chat.ann.new", 4, 5, 6)
+            site.api("STREAM.PURGE.CHAT", filter="chat.ann.new")
+            for subject in "ann.new", "ben.new":
+                store(site.backend, f"chat.{subject}", "new")
+            with needing_the_hub():
+                front.line.heal()
+                equal([take(page)[0] for page in pages], [Stored("new", 8, 1), *[Stored("new", 7, 3, "removed")] * 2])
+
+
 SCENES = (a_limit_of_the_stream, a_limit_of_each_room, a_busy_neighbour, a_lagging_copy, a_lagging_copy_with_rollups,
           a_scan_removes_the_middle_of_a_room, a_list_removes_a_whole_room, a_lagging_copy_of_last_values,
-          a_load_waits_for_a_lagging_copy, a_busy_neighbour_of_a_wildcard)
+          a_load_waits_for_a_lagging_copy, a_busy_neighbour_of_a_wildcard, a_purge_of_copied_messages)
 
 
 def test_a_pipit_hub() -> None:
-    play(PIPIT, *SCENES)
+    play(PIPIT, *SCENES, a_purge_during_an_outage)
 
 
 def test_a_genuine_hub() -> None:

@@ -306,6 +306,30 @@ def the_limit_of_another_user_is_no_gap() -> None:
             equal(gaps(6), [True] * 4 + [False] * 2)
 
 
+def a_purge_by_subject_is_a_gap() -> None:
+    """Only for the feeds that it concerns. The stream remembers that over a restart, and after many other purges."""
+    def gaps(*users: str) -> list[bool]:
+        return [bool(take(follow(server, f"AFTER.2.chat.{user}.*"))[0].gap) for user in users]
+
+    for storage, limit, purge in (("memory", -1, {}), ("memory", 2, {"keep": 1}), ("file", 2, {})):
+        with started(OPEN) as server:
+            create(boss := log_in(server), storage=storage, max_msgs_per_subject=limit)
+            for subject in ("ann.read", "ben.read", *["ann.new"] * 4, "ann.read", "ben.read"):
+                store(boss, f"chat.{subject}", "text")
+            api(boss, "STREAM.PURGE.CHAT", {"filter": "chat.ann.new", **purge})
+            api(boss, "STREAM.PURGE.CHAT", {"filter": "chat.ben.none"})
+            equal(gaps("ann", "ben"), [True, False])
+            if storage == "file":
+                server.stop()
+                server.launch()
+                boss = log_in(server.ready())
+                equal(gaps("ann", "ben"), [True, False])
+            for number in range(30):
+                store(boss, subject := f"chat.cy.{number:0>100}", "text")
+                api(boss, "STREAM.PURGE.CHAT", {"filter": subject})
+            equal(gaps("ann"), [True])
+
+
 def a_rollup_is_a_gap() -> None:
     with started(OPEN) as server, log_in(server) as boss:
         create(boss, allow_rollup_hdrs=True)
@@ -672,5 +696,6 @@ if __name__ == "__main__":
          a_stream_comes_and_goes, a_stream_is_restored, a_restart, copies, a_maximum_ends_it, scrolling_back,
          readers_join_while_messages_come, the_caught_up_marker, a_slow_reader_gets_the_marker_when_it_lacks_nothing,
          other_rooms_are_no_gap, a_gap_between_messages, each_gap_of_a_batch, a_rollup_is_a_gap, many_readers_of_one_client,
+         a_purge_by_subject_is_a_gap,
          the_limit_of_tokens_is_for_the_inner_subject, the_limit_of_another_user_is_no_gap,
          a_slow_reader_has_no_write_deadline, a_slow_reader_loses_nothing, formats_of_events, faults_of_the_configuration])

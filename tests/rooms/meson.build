@@ -31,6 +31,9 @@ endif
 
 test('history by subscribing', python, args: [files('history_test.py'), pipit], env: python_env,
   suite: ['process', 'websocket', 'threads'], protocol: 'tap', timeout: 180)
+test('latest values by subscribing', python, args: [files('latest_test.py'), pipit], depends: sanitized ? [] : sync_gate,
+  env: python_env + (sanitized ? {} : {'SYNC_GATE_SO': sync_gate.full_path()}), suite: ['process', 'websocket', 'threads'],
+  protocol: 'tap', timeout: 180)
 test('presence', python, args: [files('presence_test.py'), pipit], env: python_env, suite: ['process', 'threads'],
   protocol: 'tap', timeout: 300)
 if tls_found

@@ -3,7 +3,6 @@
 #include <algorithm>
 #include <cstddef>
 #include <cstdint>
-#include <iterator>
 #include <map>
 #include <memory>
 #include <set>
@@ -19,7 +18,10 @@
 #include "server/buffers/memory/estimates.h"
 #include "server/buffers/memory/ledger.h"
 #include "server/jetstream_host/setup/configured_streams.h"
+#include "server/parts/history/history_feed.h"
+#include "server/parts/history/history_message.h"
 #include "server/parts/history/history_source.h"
+#include "server/parts/history/latest_passes.h"
 #include "server/parts/history/older_messages.h"
 #include "server/parts/history/stream_choice.h"
 
@@ -27,7 +29,9 @@ namespace pipit::history {
 namespace {
 
 constexpr uint64_t kMaxLast = 10'000;
-constexpr std::ptrdiff_t kMaxReadersOfClient = 1000;
+constexpr size_t kMaxReadersOfClient = 1000;
+// In one list of a pass. A client's further readers get less each, so that 1,000 of them hold about ten such lists.
+constexpr size_t kMaxListedSubjects = 65'536;
 constexpr int64_t kLookAtCopiesNs = 50 * kNsPerMs;
 
 constexpr uint64_t kLatestStartMs = INT64_MAX / kNsPerMs;
@@ -41,8 +45,9 @@ struct HistorySubscription : HistoryReader {
   const SubscriptionRecord* record = nullptr;
   uint64_t stream_id = 0;  // of the stream that `position` belongs to; 0: not known
   std::vector<std::shared_ptr<HistorySource>> awaited;  // the missing streams that it waits for
-  bool has_start = true;  // false: start at the end of the stream, once it is available
-  js::SetupRef ahead_of;  // the copy that has not reached `position` yet; null: none
+  bool has_start = true;          // false: start at the end of the stream, once it is available
+  bool knows_of_missing = false;  // a reader of latest values was told that there is no stream
+  js::SetupRef ahead_of;          // the copy that has not reached `position` yet; null: none
   int64_t ahead_since_ns = 0;
   int64_t placed_ns = 0;  // monotonic: when `position` was given, or last accepted for a stream
 };
@@ -58,8 +63,11 @@ class History final : public HistoryService {
   std::string begin(Endpoint& client, const SubscriptionRecord& sub,
                     const ServedSubject& asked) override {
     if (asked.count > kMaxLast) return "the count is more than " + std::to_string(kMaxLast);
-    if (std::distance(readers_.lower_bound({client.slot(), 0}),
-                      readers_.lower_bound({client.slot() + 1, 0})) >= kMaxReadersOfClient)
+    size_t own_readers = 0, own_latest = 0;
+    for (auto at = readers_.lower_bound({client.slot(), 0});
+         at != readers_.end() && at->first.first == client.slot(); ++at, ++own_readers)
+      if (at->second->latest != nullptr) ++own_latest;
+    if (own_readers >= kMaxReadersOfClient)
       return "the connection has " + std::to_string(kMaxReadersOfClient) +
              " subscriptions to history";
     const StreamChoice choice = choose_stream(reactor_.broker(), client, asked);
@@ -79,6 +87,11 @@ class History final : public HistoryService {
     reader->placed_ns = reactor_.after(0);
     reader->wants_start = asked.kind == ServedSubject::Kind::new_events;
     reader->wants_mark = asked.wants_mark;
+    if (asked.wants_latest) {
+      reader->latest = std::make_unique<LatestState>();
+      reader->latest->max_subjects = kMaxListedSubjects / (own_latest + 1);
+      memory_.add(sizeof(LatestState));
+    }
     // All messages of a stream that is created later are new.
     if (reader->wants_start || asked.kind == ServedSubject::Kind::last)
       reader->has_start = choice.stream == nullptr && !waits_for_copy;
@@ -91,6 +104,7 @@ class History final : public HistoryService {
   void end(Endpoint& client, const SubscriptionRecord& sub) override {
     const auto found = readers_.find({client.slot(), sub.slot});
     HistorySource::remove(*found->second);
+    if (found->second->latest != nullptr) memory_.remove(sizeof(LatestState));
     ahead_.erase(found->first);
     readers_.erase(found);
     memory_.remove(kMemoryOfReader + sub.subject_size);
@@ -165,6 +179,10 @@ class History final : public HistoryService {
     const ServedSubject asked = ServedSubject::of_subscription(reader.record->subject());
     StreamChoice choice = choose_stream(reactor_.broker(), *reader.client, asked);
     const HistorySource* const source = HistorySource::of(reader);
+    // Each renewal of a login would otherwise cost a full pass.
+    if (reader.latest != nullptr && !reader.latest->is_filtered &&
+        limiting_rights(*reader.client, asked.inner) == nullptr)
+      has_other_rights = false;
     bool has_ended = source != nullptr && source->has_ended();
     for (const auto& each : reader.awaited) has_ended |= each->has_ended();
     if (has_ended) choice.refusal = "the account has no JetStream";
@@ -188,6 +206,9 @@ class History final : public HistoryService {
     const bool has_waited = !std::exchange(reader.awaited, std::move(awaited)).empty();
     HistorySource::remove(reader);
     const bool was_ahead = std::exchange(reader.ahead_of, nullptr) != nullptr;
+    const bool is_missing = source == nullptr && !awaits_copy(reactor_.broker(), account, choice);
+    if (!std::exchange(reader.knows_of_missing, is_missing) && is_missing && asked.wants_latest)
+      report_missing_soon(reader);
     if (source == nullptr) return;
     const uint64_t id = identity_of_stream(account, *choice.stream);
     const js::store::CommittedState state = state_of(*choice.stream);
@@ -221,6 +242,21 @@ class History final : public HistoryService {
     reader.placed_ns = reactor_.after(0);
     source->add(reader, asked.inner, is_event_stream(asked),
                 limiting_rights(*reader.client, asked.inner));
+  }
+
+  // A reader of latest values gets an empty full pass of the stream 0, which drops all its values.
+  void report_missing_soon(HistorySubscription& missing) {
+    reactor_.mailbox().post([weak = missing.weak_from_this()] {
+      for (const std::string& block : {full_pass_headers(0, 0), pass_end_headers(0, 0, 0)}) {
+        const auto reader = std::static_pointer_cast<HistorySubscription>(weak.lock());
+        if (reader == nullptr || !reader->knows_of_missing) return;
+        const std::string_view inner =
+            ServedSubject::of_subscription(reader->record->subject()).inner;
+        const std::string subject =
+            subject_of_mark(inner, limiting_rights(*reader->client, inner).get());
+        reader->client->served().send_to(reader->ref, {.subject = subject, .headers = block});
+      }
+    });
   }
 
   CopyReach reach_of(const HistorySubscription& reader, const js::StreamSetup& copy) const {

@@ -3,6 +3,7 @@
 //
 //   history.cc         the subscriptions of one reactor, and the stream that each of them reads (stream_choice.h)
 //   history_source.h   sends the messages of one stream: first from the store, then as they are committed (stream_tail.h)
+//   latest_passes.h    sends only the newest message of each subject
 //   older_messages.h   answers the requests for scrolling back
 #pragma once
 #include <cstdint>
@@ -25,6 +26,10 @@ inline constexpr std::string_view kSequenceHeader = "Nats-Sequence",
                                   kTimeHeader = "Nats-Time-Stamp",
                                   kPreviousHeader = "Nats-Last-Sequence", kGapHeader = "Pipit-Gap",
                                   kStreamHeader = "Pipit-Stream";
+// The first lines of the two markers, and the header of the second one for readers of latest values.
+inline constexpr std::string_view kFullPassLine = "NATS/1.0 205 Full Pass\r\n",
+                                  kCaughtUpLine = "NATS/1.0 204 Caught Up\r\n",
+                                  kFirstHeader = "Pipit-First-Sequence";
 
 enum class EventsRefusal : uint8_t {
   no_right,

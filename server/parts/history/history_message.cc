@@ -50,11 +50,21 @@ std::string position_headers(uint64_t seq, Gap gap, uint64_t stream_id) {
 }
 
 std::string caught_up_headers(uint64_t seq, uint64_t previous, Gap gap, uint64_t stream_id) {
-  std::string block = "NATS/1.0 204 Caught Up\r\n";
+  std::string block(kCaughtUpLine);
   append_header_line(block, kSequenceHeader, std::to_string(seq));
   append_header_line(block, kPreviousHeader, std::to_string(previous));
   append_gap_and_stream(block, gap, stream_id);
   return block.append(proto::kHeaderEnd);
+}
+
+std::string full_pass_headers(uint64_t seq, uint64_t stream_id) {
+  return position_headers(seq, Gap::none, stream_id).replace(0, kVersionLine.size(), kFullPassLine);
+}
+
+std::string pass_end_headers(uint64_t seq, uint64_t first_seq, uint64_t stream_id) {
+  std::string start(kCaughtUpLine);
+  append_header_line(start, kFirstHeader, std::to_string(first_seq));
+  return position_headers(seq, Gap::none, stream_id).replace(0, kVersionLine.size(), start);
 }
 
 std::string publishers_headers(std::string_view block) {
@@ -69,7 +79,7 @@ const HeldMessage& HistoryMessage::write(uint64_t previous, Gap gap) {
   block = kVersionLine;
   append_header_line(block, kSequenceHeader, std::to_string(stored_.seq));
   append_header_line(block, kTimeHeader, proto::format_unix_ns(stored_.ts_ns));
-  append_header_line(block, kPreviousHeader, std::to_string(previous));
+  if (previous != kNoPrevious) append_header_line(block, kPreviousHeader, std::to_string(previous));
   append_gap_and_stream(block, gap, stream_id_);
   if (for_events_)
     proto::for_each_header(stored_.headers,

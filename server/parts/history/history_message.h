@@ -13,10 +13,16 @@ namespace pipit::history {
 
 enum class Gap : uint8_t { none, removed, reset };
 
+// In place of the previous sequence: the message has no such header.
+inline constexpr uint64_t kNoPrevious = UINT64_MAX;
+
 // The header block of an empty message that reports a position to an event stream.
 std::string position_headers(uint64_t seq, Gap gap, uint64_t stream_id);
 // The block of the caught-up marker. Stored messages never have a status line, so a publisher cannot forge it.
 std::string caught_up_headers(uint64_t seq, uint64_t previous, Gap gap, uint64_t stream_id);
+// The blocks of the markers in latest_passes.h.
+std::string full_pass_headers(uint64_t seq, uint64_t stream_id);
+std::string pass_end_headers(uint64_t seq, uint64_t first_seq, uint64_t stream_id);
 // Returns `block` without the headers that a page could mistake for those that the server adds.
 std::string publishers_headers(std::string_view block);
 

@@ -7,43 +7,23 @@
 #include "protocol/subject.h"
 #include "server/buffers/shared_text.h"
 #include "server/client/inproc_client.h"
+#include "server/parts/history/history_feed.h"
 #include "server/parts/history/history_meter.h"
 #include "server/parts/history/stream_choice.h"
 
 namespace pipit::history {
-namespace {
 
 bool reader_has_room(const HistoryReader& reader, size_t bytes) {
   if (reader.client->way() != kInProcess) return reader.client->has_room(bytes);
   return static_cast<InprocClient*>(reader.client)->has_room_for_history(reader.ref, bytes);
 }
 
-}  // namespace
-
-using Step = HistoryReader::Step;
-
-// The readers that get the same messages with the same headers.
-struct HistoryFeed : std::enable_shared_from_this<HistoryFeed> {
-  ~HistoryFeed() { source->feeds_.erase(place); }
-
-  // Removes the null entries of readers that unsubscribed during the delivery.
-  void end_sending() {
-    is_sending = false;
-    if (!std::exchange(has_holes, false)) return;
-    std::erase(live, nullptr);
-    for (uint32_t i = 0; i < live.size(); ++i) live[i]->place = i;
-  }
-
-  std::shared_ptr<HistorySource> source;
-  decltype(HistorySource::feeds_)::iterator place;
-  std::string subject;
-  std::shared_ptr<const PermissionSet> rights;
-  std::vector<HistoryReader*> live;
-  uint64_t last_match = 0;  // the tail has passed no message for it after this sequence
-  bool for_events = false, is_sending = false, has_holes = false;
-};
-
-namespace {
+void go_live(HistoryReader& reader) {
+  reader.step = Step::live;
+  reader.was_live = true;
+  reader.place = static_cast<uint32_t>(reader.feed->live.size());
+  reader.feed->live.push_back(&reader);
+}
 
 void leave_live(HistoryReader& reader) {
   HistoryFeed& feed = *reader.feed;
@@ -57,19 +37,24 @@ void leave_live(HistoryReader& reader) {
   feed.live.pop_back();
 }
 
+std::string subject_of_mark(std::string_view subject, const PermissionSet* rights) {
+  if (rights != nullptr && !rights->may_receive(subject, {}))
+    for (const std::string& allowed : rights->readable())
+      if (rights->may_receive(allowed, {})) return allowed;
+  return std::string(subject);
+}
+
+namespace {
+
 // Moves the reader past `message`, and returns the message with this reader's headers.
 const HeldMessage& advance(HistoryReader& reader, HistoryMessage& message) {
   reader.position = message.seq();
+  if (reader.latest != nullptr) {
+    reader.latest->newest_seq = message.seq();
+    return message.with(kNoPrevious, Gap::none);
+  }
   return message.with(std::exchange(reader.previous, message.seq()),
                       std::exchange(reader.gap, Gap::none));
-}
-
-// Permissions that filter messages also filter the caught-up marker, so it needs a subject that they allow.
-std::string subject_of_mark(const HistoryFeed& feed) {
-  if (feed.rights != nullptr && !feed.rights->may_receive(feed.subject, {}))
-    for (const std::string& allowed : feed.rights->readable())
-      if (feed.rights->may_receive(allowed, {})) return allowed;
-  return feed.subject;
 }
 
 }  // namespace
@@ -89,15 +74,18 @@ HistorySource::HistorySource(Reactor& reactor, const Account& account, std::stri
 
 HistorySource::~HistorySource() {
   reactor_.timers().cancel(confirm_timer_);
+  reactor_.timers().cancel(latest_timer_);
   destroyed_();
 }
 
 void HistorySource::add(HistoryReader& reader, std::string_view subject, bool for_events,
                         std::shared_ptr<const PermissionSet> rights) {
+  const bool is_latest = reader.latest != nullptr;
   const auto [first, end] = feeds_.equal_range(proto::literal_prefix(subject));
   const auto same = std::find_if(first, end, [&](const auto& entry) {
     const HistoryFeed& feed = *entry.second;
-    return feed.rights == rights && feed.for_events == for_events && feed.subject == subject;
+    return feed.rights == rights && feed.for_events == for_events && feed.is_latest == is_latest &&
+           feed.subject == subject;
   });
   if (same != end) {
     reader.feed = same->second->shared_from_this();
@@ -108,11 +96,12 @@ void HistorySource::add(HistoryReader& reader, std::string_view subject, bool fo
     feed.subject = subject;
     feed.rights = std::move(rights);
     feed.for_events = for_events;
+    feed.is_latest = is_latest;
     feed.last_match = position();
     feed.place = feeds_.emplace(proto::literal_prefix(feed.subject), &feed);
   }
   reader.catch_up = {};
-  queue(reader);
+  is_latest ? begin_passes(reader) : queue(reader);
 }
 
 void HistorySource::remove(HistoryReader& reader) {
@@ -125,6 +114,8 @@ void HistorySource::remove(HistoryReader& reader) {
       reader.position = std::max(reader.position, source.position());
     leave_live(reader);
   }
+  if (reader.latest != nullptr && reader.feed != nullptr)
+    reader.position = std::max(reader.position, reader.latest->newest_seq);
   reader.step = Step::detached;
   reader.feed.reset();
 }
@@ -156,8 +147,7 @@ void HistorySource::on_message(const js::store::StoredMessage& message) {
 
 void HistorySource::send_live(HistoryFeed& feed, const js::store::StoredMessage& stored) {
   feed.last_match = stored.seq;
-  HistoryMessage message(stored, identity_of_stream(account_, *stream()), feed.for_events,
-                         reactor_.compose_area());
+  HistoryMessage message(stored, stream_id(), feed.for_events, reactor_.compose_area());
   const size_t size = message.size();
   SharedText& texts = reactor_.shared_text();
   const HeldMessage *first = nullptr, *shared = nullptr;
@@ -204,10 +194,12 @@ void HistorySource::queue(HistoryReader& reader) {
   reader.step = Step::waiting;
   reader.undecided_seq = 0;
   // The positions of readers with a count differ by the messages that came between their subscriptions, which are few.
-  reader.turn =
-      waiting_.emplace(std::tuple(reinterpret_cast<uintptr_t>(reader.feed.get()), reader.count,
-                                  reader.count > 0 ? 0 : reader.position, reader.since_ns),
-                       &reader);
+  const WaitingReaders::key_type key =
+      reader.latest != nullptr
+          ? plan_pass(reader)
+          : WaitingReaders::key_type(reinterpret_cast<uintptr_t>(reader.feed.get()), reader.count,
+                                     reader.count > 0 ? 0 : reader.position, reader.since_ns);
+  reader.turn = waiting_.emplace(key, &reader);
   if (std::exchange(starts_soon_, true)) return;
   reactor_.mailbox().post([this, weak = weak_from_this()] {
     if (const auto self = weak.lock()) {
@@ -255,6 +247,7 @@ void HistorySource::start_reads() {
     query.wants_previous = false;
     query.max_bytes = batch_bytes();
     query.origin = removals_at_origin(reactor_.broker(), account_, *stream(), feed.subject);
+    const HistoryReader& leader = *at->second;
     for (; at != waiting_.end() && at->first == last_started_; at = waiting_.erase(at)) {
       HistoryReader& reader = *at->second;
       query.position = std::min(query.position, reader.position);
@@ -263,6 +256,7 @@ void HistorySource::start_reads() {
       reader.place = last_read_;
       read->readers.push_back(reader.weak_from_this());
     }
+    if (feed.is_latest) ask_for_pass(leader, query);
     read->asked_position = query.position;
     read_on_worker(
         reactor_, account_, stream(), std::move(query), read,
@@ -290,6 +284,7 @@ void HistorySource::on_read(const Read& read, Result<js::HistoryBatch>& batch) {
   const auto self = shared_from_this();  // sending may end its last reader
   reads_.erase(read.cid);
   std::vector<HistoryMessage> messages;
+  std::shared_ptr<const PassSubjects> listed;
   for (const auto& weak : read.readers) {
     const std::shared_ptr<HistoryReader> reader = reader_of(read, weak);
     if (reader == nullptr) continue;
@@ -302,14 +297,18 @@ void HistorySource::on_read(const Read& read, Result<js::HistoryBatch>& batch) {
     }
     if (messages.empty())
       for (const js::store::StoredMessage& stored : batch.value().messages)
-        messages.emplace_back(stored, identity_of_stream(account_, *stream()),
-                              reader->feed->for_events, reactor_.compose_area());
-    if (reader->position > read.asked_position && reader->position > batch.value().through) {
+        messages.emplace_back(stored, stream_id(), reader->feed->for_events,
+                              reactor_.compose_area());
+    Endpoint& client = *reader->client;
+    if (reader->latest != nullptr) {
+      if (listed == nullptr) listed = take_subjects(batch.value());
+      send_pass(*reader, batch.value(), listed, messages);
+    } else if (reader->position > read.asked_position && reader->position > batch.value().through) {
       queue(*reader);
       continue;
+    } else {
+      send_batch(*reader, batch.value(), messages);
     }
-    Endpoint& client = *reader->client;
-    send_batch(*reader, batch.value(), messages);
     // Otherwise the batches of all readers would be in memory at the end of the turn.
     if (client.way() != kInProcess) client.flush();
     reactor_.memory().check();
@@ -337,7 +336,7 @@ void HistorySource::send_batch(HistoryReader& reader, const js::HistoryBatch& ba
   if (is_first && batch.gaps.front() == js::HistoryGap::possible && reader.gap == Gap::none)
     reader.gap = Gap::removed;
   const auto tell = [&](uint64_t seq, Gap gap) {
-    const std::string block = position_headers(seq, gap, identity_of_stream(account_, *stream()));
+    const std::string block = position_headers(seq, gap, stream_id());
     client.served().send_to(reader.ref, {.subject = feed->subject, .headers = block});
   };
   if (std::exchange(reader.wants_start, false)) tell(reader.position, Gap::none);
@@ -377,10 +376,7 @@ void HistorySource::send_batch(HistoryReader& reader, const js::HistoryBatch& ba
   if (reader.wants_mark) mark_if_caught_up(reader, batch);
   if (reader.step != Step::reading) return;  // sending the marker has ended the subscription
   if (!batch.is_at_end || through < feed->last_match) return queue(reader);
-  reader.step = Step::live;
-  reader.was_live = true;
-  reader.place = static_cast<uint32_t>(feed->live.size());
-  feed->live.push_back(&reader);
+  go_live(reader);
 }
 
 void HistorySource::meet_gap(HistoryReader& reader, js::HistoryGap gap, uint64_t last_seq) {
@@ -408,17 +404,22 @@ void HistorySource::mark_if_caught_up(HistoryReader& reader, const js::HistoryBa
     const auto state = stream()->store->committed(stream()->id);
     if (!state || !reader.catch_up.is_complete(reader.position, state.value())) return;
   }
-  if (!reader.is_confirmed && is_copy(account_, *stream())) {
-    if (reader.at_end_ns == 0) reader.at_end_ns = reactor_.after(0);
-    unconfirmed_.emplace(reader.at_end_ns, &reader);
-    if (!confirm_timer_.armed()) reactor_.timers().arm(confirm_timer_, reactor_.after(0));
-    return;
-  }
+  if (!reader.is_confirmed && is_copy(account_, *stream())) return await_copy(reader);
   reader.wants_mark = false;
-  const std::string block = caught_up_headers(reader.position, reader.previous, reader.gap,
-                                              identity_of_stream(account_, *stream()));
-  const std::string subject = subject_of_mark(*reader.feed);
-  reader.client->served().send_to(reader.ref, {.subject = subject, .headers = block});
+  send_marker(reader, caught_up_headers(reader.position, reader.previous, reader.gap, stream_id()));
+}
+
+void HistorySource::send_marker(HistoryReader& reader, std::string_view headers) {
+  const std::string subject = subject_of_mark(reader.feed->subject, reader.feed->rights.get());
+  reader.client->served().send_to(reader.ref, {.subject = subject, .headers = headers});
+}
+
+uint64_t HistorySource::stream_id() const { return identity_of_stream(account_, *stream()); }
+
+void HistorySource::await_copy(HistoryReader& reader) {
+  if (reader.at_end_ns == 0) reader.at_end_ns = reactor_.after(0);
+  unconfirmed_.emplace(reader.at_end_ns, &reader);
+  if (!confirm_timer_.armed()) reactor_.timers().arm(confirm_timer_, reactor_.after(0));
 }
 
 void HistorySource::confirm_readers() {
@@ -430,9 +431,12 @@ void HistorySource::confirm_readers() {
       HistoryReader& reader = *unconfirmed_.extract(unconfirmed_.begin()).value().second;
       reader.is_confirmed = true;
       reader.catch_up = {};
-      // A running read may have begun before the copy caught up. In the other steps, a new read follows anyway.
-      if (reader.step != Step::live && reader.step != Step::reading) continue;
+      // A running read may have begun before the copy caught up. In the other steps, and after a pass, a new read follows anyway.
+      const bool is_paused = reader.latest != nullptr && reader.step == Step::paced;
+      const bool is_reading = reader.latest == nullptr && reader.step == Step::reading;
+      if (reader.step != Step::live && !is_reading && !is_paused) continue;
       if (reader.step == Step::live) leave_live(reader);
+      if (is_paused) reactor_.timers().cancel(reader);
       queue(reader);
     }
     copy_wait_.reset();

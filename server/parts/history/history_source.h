@@ -23,6 +23,7 @@
 #include "server/parts/history/catch_up.h"
 #include "server/parts/history/copy_wait.h"
 #include "server/parts/history/history_message.h"
+#include "server/parts/history/latest_passes.h"
 #include "server/parts/history/stream_tail.h"
 
 namespace pipit::history {
@@ -31,7 +32,7 @@ struct HistoryFeed;
 struct HistoryReader;
 
 // By feed, count, position and start time. The order is descending, so a reader that has moved on comes after all others in the
-// next round.
+// next round. plan_pass() gives the last three other meanings.
 using WaitingReaders = std::multimap<std::tuple<uintptr_t, uint32_t, uint64_t, int64_t>,
                                      HistoryReader*, std::greater<>>;
 
@@ -54,6 +55,7 @@ struct HistoryReader : std::enable_shared_from_this<HistoryReader>, net::Timer {
   bool knows_previous = false;
   bool wants_start = false;  // an event stream that has to learn its position
   bool wants_mark = false;   // it has asked for the caught-up marker, which is not sent yet
+  std::unique_ptr<LatestState> latest;  // null unless it reads latest values
 
   // HistorySource manages the following members.
   Step step = Step::detached;
@@ -120,8 +122,30 @@ class HistorySource final : public StreamTail {
   void end_pause(HistoryReader& reader);
   // Sends the caught-up marker if the reader, which has just received all of `batch`, lacks nothing.
   void mark_if_caught_up(HistoryReader& reader, const js::HistoryBatch& batch);
+  // Adds the reader to unconfirmed_.
+  void await_copy(HistoryReader& reader);
   // Lets the readers in unconfirmed_ read to the end again once the copy has caught up.
   void confirm_readers();
+  static void send_marker(HistoryReader& reader, std::string_view headers);
+  uint64_t stream_id() const;
+
+  // latest_passes.cc
+  void begin_passes(HistoryReader& reader);
+  bool needs_full_pass(const HistoryReader& reader) const;
+  // Decides what the reader reads next. Readers with the same result can share that read.
+  WaitingReaders::key_type plan_pass(HistoryReader& reader) const;
+  void ask_for_pass(const HistoryReader& reader, js::HistoryQuery& query) const;
+  std::shared_ptr<const PassSubjects> take_subjects(js::HistoryBatch& batch) const;
+  // `listed`: the result of take_subjects().
+  void send_pass(HistoryReader& reader, const js::HistoryBatch& batch,
+                 const std::shared_ptr<const PassSubjects>& listed,
+                 std::vector<HistoryMessage>& messages);
+  void end_pass(HistoryReader& reader);
+  // Whether a marker with `first_seq` may make the reader drop a value.
+  static bool may_have_older(const HistoryReader& reader, uint64_t first_seq);
+  void mark(HistoryReader& reader, uint64_t first_seq);
+  void count_removals();
+  void check_latest();
 
   const std::function<void()> changed_, destroyed_;
   std::multimap<std::string_view, HistoryFeed*> feeds_;  // by the literal prefix of the subject
@@ -134,6 +158,11 @@ class HistorySource final : public StreamTail {
   std::set<std::pair<int64_t, HistoryReader*>> unconfirmed_;
   std::optional<CopyWait> copy_wait_;  // for the first of them
   MemberTimer<HistorySource> confirm_timer_{*this, &HistorySource::confirm_readers};
+  // For readers of latest values. Of js::HiddenRemovals: the committed count, and the next one with its ticket.
+  uint64_t removals_ = 0, awaited_removals_ = 0;
+  js::store::Ticket awaited_ticket_ = 0;
+  js::store::CommittedState checked_;  // by the last check_latest()
+  MemberTimer<HistorySource> latest_timer_{*this, &HistorySource::check_latest};
 };
 
 }  // namespace pipit::history

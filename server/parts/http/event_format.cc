@@ -34,10 +34,11 @@ struct HistoryHeaders {
                              if (name == history::kTimeHeader) time = value;
                              if (name == history::kGapHeader) gap = value;
                              if (name == history::kStreamHeader) stream = value;
+                             if (name == history::kFirstHeader) first = value;
                            });
   }
 
-  std::string_view seq, time, gap, stream;
+  std::string_view seq, time, gap, stream, first;
   std::string_view own;  // the publisher's headers
 };
 
@@ -111,6 +112,10 @@ void append_event(std::string& out, const proto::Message& message, EventFormat f
   append_id(out, headers.seq, headers.stream);
   if (!headers.time.empty())
     append_data(out, {message.subject, {}, headers.time, headers.own, message.body()}, format.data);
+  else if (!headers.first.empty())
+    out.append("event: caught-up\ndata: {\"first\":").append(headers.first).append("}\n");
+  else if (message.headers().starts_with(history::kFullPassLine))
+    out += "event: full-pass\ndata: {}\n";
   else if (headers.gap.empty())
     out += kStartEvent;
   else

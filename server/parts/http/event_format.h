@@ -19,6 +19,7 @@ enum class EventData : uint8_t {
 struct EventFormat {
   EventData data = EventData::json;
   // True for messages from the history service. They get an id, and positions become the events `start` and `gap`.
+  // The markers of latest values become `full-pass` and `caught-up`.
   bool stored = false;
   bool chunked = false;  // each event is a chunk of HTTP
   bool operator==(const EventFormat&) const = default;

@@ -15,9 +15,11 @@ constexpr int64_t kAwakeNs = 15'000'000'000;
 constexpr int kStuckMax = 4;  // keepalive intervals without progress before a disconnect
 
 std::string history_subject(const Request& request) {
-  if (!request.last_id) return "$PIPIT.NEW." + request.stream + "." + request.subjects[0];
-  return "$PIPIT.EVENTS." + request.stream + "." + std::to_string(request.last_id->stream) + "." +
-         std::to_string(request.last_id->seq) + "." + request.subjects[0];
+  if (!request.last_id && !request.wants_latest)
+    return "$PIPIT.NEW." + request.stream + "." + request.subjects[0];
+  const EventId id = request.last_id.value_or(EventId());
+  return "$PIPIT.EVENTS." + request.stream + "." + std::to_string(id.stream) + "." +
+         std::to_string(id.seq) + (request.wants_latest ? "+latest." : ".") + request.subjects[0];
 }
 
 }  // namespace
@@ -51,6 +53,8 @@ Refusal EventStream::subscribe(const Request& request, const Subscribe& add, net
       return {why == history::EventsRefusal::no_right ? 403 : 404,
               "stream " + request.stream + ": " + error.cause};
   }
+  if (request.wants_latest)
+    return {404, "stream " + request.stream + ": latest=true needs the stream on this server"};
   remote_ = std::make_unique<RemoteStream>(client_, work, polls, request);
   return subscribe_to_remote(request.subjects[0], add);
 }

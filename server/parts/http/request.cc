@@ -120,6 +120,9 @@ Refusal read_query(const net::HttpHead& head, Request& request) {
       if (!proto::is_valid_literal(value) || value.find('.') != value.npos)
         return {400, "stream=" + proto::quoted(value) + " is not a valid stream name"};
       request.stream = value;
+    } else if (name == "latest" && request.kind == Kind::subscribe) {
+      if (value != "true" && value != "false") return {400, "latest must be true or false"};
+      request.wants_latest = value == "true";
     } else if (name == "slow_consumer" && request.kind == Kind::subscribe) {
       const auto* const found =
           std::ranges::find(kSlowConsumers, std::string_view(value),
@@ -155,6 +158,7 @@ Refusal read_query(const net::HttpHead& head, Request& request) {
 }
 
 std::string stream_fault(const Request& request) {
+  if (request.stream.empty() && request.wants_latest) return "latest=true requires stream=NAME";
   if (request.stream.empty()) return request.last_id ? "a last event id requires stream=NAME" : "";
   if (request.subjects.size() > 1 || !request.queue.empty())
     return "stream=NAME allows only one subject, which may have wildcards, and no queue";

@@ -4,6 +4,7 @@
 //   POST /req/SUBJECT?timeout=2s      sends the body as a request, and answers with the reply
 //   GET  /sub/SUBJECT?subject=OTHER   messages as server-sent events
 //   GET  /sub/SUBJECT?stream=STREAM   stored messages, from Last-Event-ID on
+//   GET  /sub/SUBJECT?stream=STREAM&latest=true   the newest stored message of each subject, kept current
 //   GET  /sub/SUBJECT?format=named    each event is the bare payload; see EventFormat
 //   GET  /sub/SUBJECT?token=TOKEN     with the login of POST /token
 #pragma once
@@ -41,6 +42,7 @@ struct Request {
   std::string inbox = "_INBOX.";   // the prefix of reply subjects
   std::string stream;              // to read from; empty: messages are sent as they are published
   std::optional<EventId> last_id;  // of the last event that a reader of the stream has seen
+  bool wants_latest = false;
   EventFormat format;
   std::string headers;     // a NATS header block, or empty
   int64_t timeout_ns = 0;  // how long POST /req waits for the reply

@@ -135,6 +135,7 @@ Result<CopyState> settle_copy(js::Manager& manager, const OriginInfo& origin,
   const auto configured = configure_copy(manager, config(copy.is_complete));
   if (!configured) return configured.error();
   const js::SetupRef& stream = configured.value();
+  if (origin.purges) stream->purges->merge(*origin.purges);
   const auto untrimmed = stream->store->state(stream->id);
   if (untrimmed && untrimmed.value().messages > 0 &&
       untrimmed.value().first_seq < origin.counts.first_seq &&
@@ -193,6 +194,12 @@ Result<PieceFindings> apply_piece(js::Manager& manager, const OriginInfo& origin
   if (stream == nullptr) return found;
   const auto state = stream->store->committed(stream->id);
   if (!state) return state.error();
+  // nats-server does not report its purges, so each deletion may belong to one.
+  if (!origin.purges && !origin.config.deny_purge)
+    for (const js::store::SequenceRange& range : piece.deleted)
+      if (const auto kept = stream->store->list(stream->id, {}, range.first, 1);
+          !kept || (!kept.value().empty() && kept.value().front() <= range.last))
+        stream->purges->add({}, range.last);
   if (!piece.deleted.empty()) PIPIT_TRY(manager.remove_messages(stream, piece.deleted));
   if (piece.messages.empty()) return found;
   const Result<std::vector<uint64_t>> own =

@@ -10,6 +10,7 @@
 
 #include "jetstream/config/stream_config_json.h"
 #include "jetstream/formats/message_ttl.h"
+#include "jetstream/setup/purge_log.h"
 #include "protocol/jetstream/api_errors.h"
 #include "protocol/json_reader.h"
 
@@ -40,6 +41,7 @@ struct InfoAnswer {
   std::optional<proto::Timestamp> created;
   OriginInfo::Counts counts;
   std::vector<int64_t> deleted;
+  std::optional<std::string> purges;
 };
 
 void read_unix_ns(proto::JsonReader& json, int64_t& unix_ns) {
@@ -68,6 +70,8 @@ constexpr proto::JsonField<InfoAnswer> kInfoAnswerFields[] = {
     {"config", [](proto::JsonReader& json, InfoAnswer& out) { json.read(out.config); }},
     {"created",
      [](proto::JsonReader& json, InfoAnswer& out) { js::read_timestamp(json, out.created); }},
+    {js::kPurgesField,
+     [](proto::JsonReader& json, InfoAnswer& out) { json.read(out.purges.emplace()); }},
     {"state", [](proto::JsonReader& json, InfoAnswer& out) { json.read(out, kInfoState); }}};
 constexpr proto::JsonShape<InfoAnswer> kInfoAnswer{"StreamInfo", kInfoAnswerFields};
 
@@ -88,6 +92,7 @@ Result<OriginInfo> OriginInfo::read(const Result<std::string>& reply) {
   info.config = std::move(request.config);
   info.created_ns = answer.created->unix_ns();
   info.counts = answer.counts;
+  info.purges = std::move(answer.purges);
   info.bytes = reply->size();
   info.has_leader = !answer.cluster || !answer.cluster->leader.empty();
   info.has_stale_replica =

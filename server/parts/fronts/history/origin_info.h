@@ -27,10 +27,11 @@ struct OriginInfo {
   js::StreamConfig config;
   int64_t created_ns = 0;  // Unix time; 0: the hub has no such stream
   Counts counts;
-  SequenceRanges deleted;          // if the request has asked for them
-  size_t bytes = 0;                // size of the reply
-  bool has_leader = true;          // false: the hub's cluster is electing one for the stream
-  bool has_stale_replica = false;  // a consumer may read an outdated state
+  SequenceRanges deleted;             // if the request has asked for them
+  std::optional<std::string> purges;  // js::PurgeLog::text(); nats-server has none
+  size_t bytes = 0;                   // size of the reply
+  bool has_leader = true;             // false: the hub's cluster is electing one for the stream
+  bool has_stale_replica = false;     // a consumer may read an outdated state
 
   // Passes on the error of `reply`, except that of a missing stream.
   static Result<OriginInfo> read(const Result<std::string>& reply);

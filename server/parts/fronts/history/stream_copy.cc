@@ -10,6 +10,7 @@
 #include <utility>
 
 #include "jetstream/jetstream.h"
+#include "jetstream/setup/purge_log.h"
 #include "jetstream/stream/rollup_notes.h"
 #include "protocol/jetstream/api_requests.h"
 #include "protocol/quote.h"
@@ -175,7 +176,8 @@ void StreamCopy::ask_hub(std::string_view body, std::function<void(OriginInfo)> 
     is_unanswered_ = !origin.ok();
     origin.ok() ? then(std::move(origin).value()) : end_round(origin.error().text);
   };
-  api.ask_for_body(js::api::stream_info(name_).subject(front_.hub_api()), {}, body,
+  const std::string headers = "NATS/1.0\r\n" + std::string(js::kPurgesHeader) + ": 1\r\n\r\n";
+  api.ask_for_body(js::api::stream_info(name_).subject(front_.hub_api()), headers, body,
                    api.timeout_ns(), std::move(replied));
 }
 
@@ -232,13 +234,14 @@ uint64_t StreamCopy::newest_seq(const OriginInfo::Counts& counts) const {
   return counts.last_seq == deleted_end_.last ? deleted_end_.first - 1 : counts.last_seq;
 }
 
-// The origin's first sequence shows what the limits of the whole stream have removed. The copy applies max_msgs_per_subject
+// The origin's first sequence and its purges show what has left the whole stream. The copy applies max_msgs_per_subject
 // and rollups itself, but has the messages that displace older ones only when it has caught up. Until then,
 // SubjectQueries decide the gaps.
 uint64_t StreamCopy::known_through(const OriginInfo& origin, uint64_t copied_seq) const {
-  if (!has_removing_limit(origin.config)) return UINT64_MAX;
+  const bool has_limit = has_removing_limit(origin.config);
+  if (!has_limit && origin.config.deny_purge) return UINT64_MAX;
   if (!origin.has_leader) return std::min(copied_seq, origin_.known_through);
-  if (!removes_by_subject(origin.config)) return copied_seq;
+  if (!has_limit || !removes_by_subject(origin.config)) return copied_seq;
   // A rollup's message may commit before its deletions.
   if (const js::SetupRef copy = stream(); copied_seq >= newest_seq(origin.counts) &&
                                           (copy == nullptr || js::RollupNotes::are_settled(*copy)))
@@ -247,6 +250,9 @@ uint64_t StreamCopy::known_through(const OriginInfo& origin, uint64_t copied_seq
 }
 
 void StreamCopy::set_origin_state(const OriginInfo& origin, int64_t asked_ns, uint64_t copied_seq) {
+  if (const js::SetupRef copy = stream();
+      origin.purges && copy != nullptr && origin_created_ns(copy->config) == origin.created_ns)
+    copy->purges->merge(*origin.purges);
   origin_ = {asked_ns,
              origin.created_ns,
              origin.counts.last_seq,

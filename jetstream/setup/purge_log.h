@@ -1,0 +1,41 @@
+// PurgeLog: the subjects that were purged from a stream, and how far. A stream does not remember the subjects of removed
+// messages, so only this tells a reader of history that a missing sequence may have been one of its own.
+//
+// It keeps the latest filters. Older ones merge into one entry for unknown subjects. Thread-safe.
+#pragma once
+#include <cstdint>
+#include <mutex>
+#include <string>
+#include <string_view>
+
+namespace pipit::js {
+
+struct StreamSetup;
+
+// A STREAM.INFO request with this header gets PurgeLog::text() in the field kPurgesField.
+inline constexpr std::string_view kPurgesHeader = "Pipit-Purges", kPurgesField = "pipit_purges";
+
+class PurgeLog {
+ public:
+  // Call it before a purge, and add() after it. In between, the purge counts for all sequences.
+  void begin(std::string_view filter);
+  // Messages up to `through` were purged; 0: none. An empty `filter` stands for unknown subjects.
+  void add(std::string_view filter, uint64_t through);
+  // Adds the entries of another log's text().
+  void merge(std::string_view text);
+  // One line "THROUGH FILTER" for each entry, oldest first.
+  std::string text() const;
+  // The highest sequence that a purge may have removed of `pattern`; 0: none. Unknown subjects count only if it has a wildcard.
+  uint64_t purged_through(std::string_view pattern) const;
+
+ private:
+  mutable std::mutex mutex_;  // guards the members below
+  std::string lines_, running_;
+  uint64_t unknown_through_ = 0;
+};
+
+// The log of a file stream survives a restart in an internal stream. A failed write loses only that. Both may wait for the disk.
+void save_purges(const StreamSetup& stream);
+void load_purges(const StreamSetup& stream);
+
+}  // namespace pipit::js

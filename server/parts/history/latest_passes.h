@@ -1,0 +1,50 @@
+// The state of a reader of latest values (`+latest`). HistorySource serves it, in latest_passes.cc.
+//
+// Where a reader of history reads on in sequence order, this one gets passes. A pass sends the newest message of each subject that
+// has changed since the previous pass began; a full pass takes all subjects. If nothing has changed during a pass, the reader
+// becomes live. Two markers without a payload tell it which values to drop:
+//
+//   205 Full Pass    the next marker drops the subjects that were not sent in between
+//   204 Caught Up    drops the values before Pipit-First-Sequence; it ends a pass, and repeats while that number rises
+#pragma once
+#include <cstddef>
+#include <cstdint>
+#include <memory>
+#include <string>
+
+#include "jetstream/read/history_read.h"
+#include "server/buffers/budget/memory_owner.h"
+
+namespace pipit::history {
+
+// The subjects of one slice of a pass, as in js::HistoryBatch. The readers that shared the read share them.
+struct PassSubjects {
+  std::string lines;
+  MemoryCharge memory;
+};
+
+struct LatestState {
+  // The pass in progress.
+  struct Pass {
+    bool is_full = false;
+    bool may_mark = false;   // a copy was confirmed before it
+    bool has_begun = false;  // its first list was read, which has set the next two members
+    uint64_t first_seq = 0, through = 0;
+    js::SubjectSlice slice;
+    std::shared_ptr<const PassSubjects> subjects;  // null: `slice` is not listed yet
+    size_t offset = 0;                             // of the next subject
+    uint64_t sent = 0;
+    bool is_long = false;  // it needs more than one read
+  };
+
+  size_t max_subjects = 0;   // in one list
+  bool is_filtered = false;  // permissions hide some subjects
+  Pass pass;
+  bool owes_mark = false;     // a full pass has begun since the last `204`
+  uint64_t newest_seq = 0;    // the highest sequence that it was sent
+  uint64_t marked_first = 0;  // the first sequence in the last `204`
+  uint64_t removals = 0;      // HistorySource::removals_ at the start of the last full pass
+  int64_t marked_ns = 0, next_full_ns = 0;  // monotonic
+};
+
+}  // namespace pipit::history
