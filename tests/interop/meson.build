@@ -83,6 +83,7 @@ if node.found()
                         'complete loads': 'module_loading', 'Vue and server-side rendering': 'module_rendering',
                         'large WebSocket messages on a slow link': 'module_slow_link',
                         'dashboards': 'module_dashboards', 'notifications': 'module_notifications',
+                        'latest values': 'module_latest',
                         'gaps, refusals and renewals': 'module_outcomes',
                         'changing permissions': 'module_access', 'storage': 'module_storage'}
     test('module for pages, ' + name, node,

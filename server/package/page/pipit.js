@@ -68,6 +68,11 @@ export class Pipit {
     /** @type {Internals} */ const internals = {
       store, edits: this.#edits, report: this.#report,
       before: (subject, ...values) => this.#permitted(subject, kRequestMs, (session) => session.before(subject, ...values)),
+      listen: (subject, { served, receive, reset, onRefusal }) => {
+        checkSubject(subject, true);
+        return this.#listen(subject, receive, { subject, reset }, onRefusal, served);
+      },
+      saw: (message) => this.#outbox.saw(message),
     };
     Object.defineProperty(this, kInternals, { value: internals });
     const listening = { signal: this.#closing.signal };
@@ -367,10 +372,11 @@ export class Pipit {
   }
 
   /**
-   * @param {string} subject @param {(message: Msg) => void} receive @param {Pick<Reader, "suspend" | "reset">} more
+   * @param {string} subject @param {(message: Msg, session: Session) => void} receive @param {Pick<Reader, "suspend" | "reset" | "subject">} more
    * @param {(error: Error | undefined) => void} [onRefusal] As in FollowOptions.
+   * @param {() => string} served The subject that each new session subscribes to.
    */
-  #listen(subject, receive, more = {}, onRefusal = undefined) {
+  #listen(subject, receive, more = {}, onRefusal = undefined, served = () => subject) {
     /** @type {(() => void) | undefined} */ let unsubscribe;
     const gate = new Gate(this.#access, subject, (error) => {
       onRefusal?.(error);
@@ -382,7 +388,8 @@ export class Pipit {
     };
     const resume = (/** @type {Session} */ session) => {
       stop();
-      /** @type {() => void} */ const own = unsubscribe = session.subscribe(() => subject, receive, async (error, login) => {
+      const asked = served();
+      /** @type {() => void} */ const own = unsubscribe = session.subscribe(() => asked, (message) => receive(message, session), async (error, login) => {
         if (await gate.refused(error, session, login, () => own === unsubscribe)) resume(session);
       }, gate);
     };

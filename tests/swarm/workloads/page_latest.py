@@ -1,10 +1,10 @@
-"""Dashboards read a last-value stream with `Latest`, while a back end replaces its values."""
+"""Dashboards read a last-value stream with `Latest`, while a back end replaces and deletes its values."""
 
 from functools import partial
 
 from tests.swarm.browser import Page, PageWorkload
 from tests.swarm.ledger import Ledger
-from tests.swarm.streams import create_stream, read_stream
+from tests.swarm.streams import create_stream, delete_message, read_stream
 
 
 class PageLatest(PageWorkload):
@@ -13,6 +13,8 @@ class PageLatest(PageWorkload):
     def configure(self) -> None:
         self.site.serve(self, history=[self.name])
         self.subjects = [f"{self.name}.{number}" for number in range(self.pick("subjects", [2, 20]))]
+        # Only these subjects are deleted. The SDK of an earlier release would keep showing them.
+        self.transient = [f"{self.name}.t{number}" for number in range(0 if self.world.settings.sdk else 3)]
 
     def set_up(self) -> None:
         self.client = self.connect(self.site.hub)
@@ -30,8 +32,10 @@ class PageLatest(PageWorkload):
         if not is_loaded:
             return
         # A front-end server that has lost its hub serves the copy that it has.
-        self.expect(self.site.has_fronts or len(values) == len(self.subjects), "a load has every subject", values)
-        self.expect(all(values.get(subject, 0) >= sequence for subject, sequence in self.shown[user].items()),
+        self.expect(self.site.has_fronts or values.keys() >= set(self.subjects), "a load has every subject", values)
+        # A lagging copy can lose a value before its replacement arrives.
+        compared = [subject for subject in self.subjects if subject in values or not self.site.has_fronts]
+        self.expect(all(values.get(subject, 0) >= self.shown[user].get(subject, 0) for subject in compared),
                     "a value never goes back", self.shown[user], values)
         self.shown[user] = values
 
@@ -41,6 +45,10 @@ class PageLatest(PageWorkload):
                 self.open_page()
             for _ in range(self.random.randint(1, 10)):
                 self.ledger.send(self.ledger.add(self.random.choice(self.subjects)))
+            if self.transient and self.random.random() < 0.2:
+                self.ledger.store(entry := self.ledger.add(self.random.choice(self.transient)))
+                if self.random.random() < 0.5:
+                    delete_message(self.client, self.name, max(entry.sequences))
 
     def check(self) -> None:
         self.open_page()

@@ -2,7 +2,7 @@
 import type { Pipit, StoredMessage } from "../types.js";
 
 /**
- * Reads all stored messages of the subjects, so their stream should have `max_msgs_per_subject: 1`, or be a bucket.
+ * Keeps the newest stored message of each subject. On a slow link it skips values, and each subject gets its turn.
  * It reads only while somebody watches, so it needs no closing.
  */
 export class Latest {
@@ -11,12 +11,12 @@ export class Latest {
 
   /**
    * The newest message of each subject. It stays the same object until something changes, and is never changed itself.
-   * A subject disappears with a bucket's marker of a deleted or expired key. Other removals show only when it loads again.
+   * A subject disappears when its key is deleted, and within seconds after the stream has lost its messages in any other way.
    */
   readonly values: ReadonlyMap<string, StoredMessage>;
   /**
    * True when `values` has every subject that existed throughout the load. A change of login or stream starts a new load.
-   * `values` is empty until then, unless updates arrive faster than the page can download them: see `onBehind` of a feed.
+   * `values` is empty until then, unless the load takes more than 5 seconds.
    */
   readonly isLoaded: boolean;
   /** Why the server refuses the subject. `values` does not change meanwhile. Listeners are called when this changes, perhaps with no subjects. */
