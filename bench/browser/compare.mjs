@@ -1,4 +1,4 @@
-// Measures the CPU time of a browser that receives data with the official client, and prints the table of docs/PERFORMANCE.md.
+// Measures the CPU time of a browser that receives data with the official client, and prints the tables of docs/PERFORMANCE.md.
 // All processes of the browser count. The servers take turns within each round. Needs `npm ci` in tests/interop.
 import { randomBytes, webcrypto } from "node:crypto";
 import { createRequire } from "node:module";
@@ -8,14 +8,16 @@ import { Broker } from "../../tests/interop/broker.mjs";
 import { Chromium } from "../../tests/interop/chromium.mjs";
 import { Firefox } from "../../tests/interop/firefox.mjs";
 import { PageServer } from "../../tests/interop/page_server.mjs";
+import { compareDashboards, kHistory } from "./dashboard.mjs";
 import { cpuMsDuring } from "./process_tree.mjs";
 
 globalThis.crypto ??= /** @type {Crypto} */ (webcrypto);
 const require = createRequire(new URL("../../tests/interop/", import.meta.url));
 const { connect } = require("@nats-io/transport-node"), { Kvm } = require("@nats-io/kv"), { Objm } = require("@nats-io/obj");
 
-const kUsage = `usage: node bench/browser/compare.mjs PIPIT... [--rounds 15] [--only burst|bucket|object] [--firefox]
-Each PIPIT gets a column, and the ratio is that of the first. nats-server is $NATS_SERVER, or the one on the PATH.`;
+const kUsage = `usage: node bench/browser/compare.mjs PIPIT... [--rounds 15] [--only burst|bucket|object|dashboard] [--seconds 15] [--firefox]
+Each PIPIT gets a column, and the ratio is that of the first. nats-server is $NATS_SERVER, or the one on the PATH.
+--seconds is the length of each run of the dashboard.`;
 const kMessages = 8000, kMessageBytes = 1000, kKeys = 5000, kValueBytes = 200, kObjectBytes = 8e6;
 const kWarmUpRounds = 3;  // the page connects, and the browser compiles the client
 const kWorkloads = [
@@ -25,10 +27,12 @@ const kWorkloads = [
 ];
 
 const { values: options, positionals: programs } = parseArgs({ allowPositionals: true, options: {
-  rounds: { type: "string", default: "15" }, only: { type: "string" }, firefox: { type: "boolean" }, help: { type: "boolean" },
+  rounds: { type: "string", default: "15" }, only: { type: "string" }, seconds: { type: "string", default: "15" },
+  firefox: { type: "boolean" }, help: { type: "boolean" },
 } });
 const rounds = Number(options.rounds), workloads = kWorkloads.filter(({ name }) => name === (options.only ?? name));
-if (options.help || programs.length === 0 || workloads.length === 0 || !(rounds >= 1)) {
+const seconds = Number(options.seconds), hasDashboard = (options.only ?? "dashboard") === "dashboard";
+if (options.help || programs.length === 0 || (workloads.length === 0 && !hasDashboard) || !(rounds >= 1 && seconds > 0)) {
   console.error(kUsage);
   process.exit(options.help ? 0 : 2);
 }
@@ -42,9 +46,9 @@ function closeAtEnd(resource) {
   return resource;
 }
 
-/** Starts a server with its data and back end, and returns its WebSocket URL. @param {string} program @param {boolean} isGenuine */
+/** Starts a server with its data and back end. @param {string} program @param {boolean} isGenuine */
 async function startServer(program, isGenuine) {
-  const broker = closeAtEnd(await Broker.start({ program, isGenuine, jetstream: true }));
+  const broker = closeAtEnd(await Broker.start({ program, isGenuine, jetstream: true, more: isGenuine ? "" : kHistory }));
   const nats = closeAtEnd(await connect({ servers: broker.url }));
   const payload = randomBytes(kMessageBytes);
   nats.subscribe("burst.start", { callback: () => {
@@ -54,7 +58,8 @@ async function startServer(program, isGenuine) {
   for (let key = 1; key < kKeys; ++key) nats.publish(`$KV.values.key.${key}`, randomBytes(kValueBytes));
   await bucket.put("key.0", randomBytes(kValueBytes));
   await (await new Objm(nats).create("files")).putBlob({ name: "file" }, randomBytes(kObjectBytes));
-  return broker.websocketUrl;
+  await new Kvm(nats).create("prices", { storage: "memory" });
+  return { nats, url: broker.websocketUrl, isGenuine };
 }
 
 /**
@@ -76,18 +81,19 @@ async function measure(browser, urls, { name, amount }) {
 try {
   const Browser = options.firefox ? Firefox : Chromium, browser = closeAtEnd(await Browser.start());
   await browser.open(closeAtEnd(await PageServer.start(async () => {}, new URL("page.mjs", import.meta.url))).url);
-  const urls = [];
-  for (const program of programs) urls.push(await startServer(program, false));
-  urls.push(await startServer(process.env.NATS_SERVER || "nats-server", true));
+  const servers = [];
+  for (const program of programs) servers.push(await startServer(program, false));
+  servers.push(await startServer(process.env.NATS_SERVER || "nats-server", true));
+  const urls = servers.map(({ url }) => url), names = [...programs.length > 1 ? programs : ["Pipit"], "nats-server"];
 
-  console.log(`| CPU time of ${Browser.name}, ms | ${programs.length > 1 ? programs.join(" | ") : "Pipit"} | nats-server | ratio |`);
-  console.log(`|---|${"---:|".repeat(urls.length + 1)}`);
+  if (hasDashboard) await compareDashboards(browser, servers, names, seconds);
+  if (workloads.length > 0) console.log(`\n| CPU time of ${Browser.name}, ms | ${names.join(" | ")} | ratio |\n|---|${"---:|".repeat(urls.length + 1)}`);
   for (const workload of workloads) {
     const times = await measure(browser, urls, workload);
     console.log(`| ${workload.title} | ${times.map(Math.round).join(" | ")} | ${(times[0] / times[programs.length]).toFixed(2)} |`);
   }
   const [, version] = /(?:Chrome|Firefox)\/(\d+)/.exec(await browser.evaluate("navigator.userAgent")) ?? [];
-  console.log(`\nMedians of ${rounds} rounds in ${Browser.name} ${version}, at a load average of ${loadavg()[0].toFixed(1)}.`);
+  console.log(`\n${workloads.length > 0 ? `Medians of ${rounds} rounds` : "Measured"} in ${Browser.name} ${version}, at a load average of ${loadavg()[0].toFixed(1)}.`);
 } finally {
   for (const resource of opened) {
     await resource.close().catch((error) => {

@@ -2,8 +2,12 @@
 import { Kvm } from "@nats-io/kv";
 import { wsconnect } from "@nats-io/nats-core";
 import { Objm } from "@nats-io/obj";
+import { Latest } from "../../server/package/page/latest/latest.js";
+import { Pipit } from "../../server/package/page/pipit.js";
 
 /** @typedef {import("@nats-io/nats-core").NatsConnection} Connection */
+
+const kDrawEveryMs = 100;
 
 const workloads = {
   /** Asks the back end for a burst. @param {Connection} nats @param {number} count */
@@ -41,4 +45,51 @@ async function run(url, name, amount) {
   await nats.flush();
 }
 
-Object.assign(globalThis, { run });
+/** Each calls `show` for the values that the page could draw, and returns the function that disconnects. */
+const priceReaders = {
+  /** @param {string} servers @param {(key: string, text: string) => void} show */
+  async latest(servers, show) {
+    const pipit = new Pipit({ servers, storage: null }), latest = new Latest(pipit, "$KV.prices.>"), changed = new Set();
+    latest.watch((subjects) => { for (const subject of subjects) changed.add(subject); });
+    const timer = setInterval(() => {
+      for (const subject of changed) show(subject, latest.values.get(subject)?.text ?? "0");
+      changed.clear();
+    }, kDrawEveryMs);
+    return () => { clearInterval(timer); pipit.close(); };
+  },
+
+  /** @param {string} servers @param {(key: string, text: string) => void} show */
+  async follow(servers, show) {
+    const pipit = new Pipit({ servers, storage: null });
+    pipit.follow("$KV.prices.>", { after: 0, onMessage: ({ subject, text }) => show(subject, text) });
+    return () => pipit.close();
+  },
+
+  /** @param {string} servers @param {(key: string, text: string) => void} show */
+  async bucket(servers, show) {
+    const nats = await wsconnect({ servers }), entries = await (await new Kvm(nats).open("prices")).watch();
+    (async () => { for await (const entry of entries) show(entry.key, entry.string()); })();
+    return () => { entries.stop(); nats.close(); };
+  },
+};
+
+/**
+ * Each price is the time of its publish. `loadMs` is null if the page never has all of them.
+ * @param {string} url @param {keyof typeof priceReaders} way @param {number} count @param {number} ms
+ */
+async function watchPrices(url, way, count, ms) {
+  /** @type {Map<string, number>} */ const times = new Map();
+  /** @type {{ loadMs: number | null, oldestMs: number, updates: number }} */ const result = { loadMs: null, oldestMs: 0, updates: 0 };
+  const start = performance.now(), noteAge = (/** @type {number} */ time) => { result.oldestMs = Math.max(result.oldestMs, Date.now() - time); };
+  const stop = await priceReaders[way](url, (key, text) => {
+    if (result.loadMs !== null) noteAge(Number(times.get(key)));
+    ++result.updates;
+    if (times.set(key, Number(text)).size === count) result.loadMs ??= performance.now() - start;
+  });
+  await new Promise((resolve) => setTimeout(resolve, ms));
+  stop();
+  times.forEach(noteAge);
+  return result;
+}
+
+Object.assign(globalThis, { run, watchPrices });
