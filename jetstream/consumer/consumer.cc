@@ -561,6 +561,7 @@ ConsumerStats Consumer::stats() const {
   stats.consumer = setup_;
   stats.filter = filter_ref();
   stats.delivered = state_.delivered().consumer;
+  if (extras_) stats.redeliveries = extras_->redeliveries;
   stats.next_seq = feed_.next_seq();
   stats.lasts = feed_.lasts_left();
   stats.jobs = job_figures();

@@ -255,6 +255,7 @@ class Consumer final : private PullQueue::Wire {
     Instant repeats_at;         // redeliveries and history are rate-limited until then
     int64_t reset_ns = 0;       // the date of the last reset()
     uint32_t waiting_acks = 0;  // from links; a worker thread reads their messages' timestamps
+    uint64_t redeliveries = 0;
     // For drop_removed(), if it needs an index that is not in memory.
     bool reads_index = false;
     Instant read_index_at;  // when to repeat it; none: there is no need

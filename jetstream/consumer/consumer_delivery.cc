@@ -344,6 +344,7 @@ bool Consumer::send(const store::MessageView& message, From from) {
     if (const int64_t wait_ns = may_repeat ? charge(*parsed, place.stream_seq, size, again) : 0)
       (has_permit_ ? extras_.make().repeats_at : *taker->repeats_at) = later(now, wait_ns);
   }
+  if (again) ++extras_.make().redeliveries;
   if (again)
     state_.deliver_again(message.seq, now);
   else if (from == From::jobs)

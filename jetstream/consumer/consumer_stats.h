@@ -48,14 +48,15 @@ struct ConsumerStats {
 
   ConsumerRef consumer;
   std::shared_ptr<const ConsumerFilter> filter;
-  uint64_t delivered = 0;    // deliveries so far
-  uint64_t next_seq = 0;     // the first undelivered sequence
-  uint64_t lasts = 0;        // undelivered messages before it, as in ConsumerReport
-  uint64_t ack_pending = 0;  // delivered and not acknowledged
-  uint64_t redelivered = 0;  // of these, delivered more than once
-  uint64_t requests = 0;     // pull requests that wait
-  int64_t delivered_ns = 0;  // Unix time of the latest delivery; 0: none since the start
-  int64_t acked_ns = 0;      // Unix time of the latest acknowledgement
+  uint64_t delivered = 0;     // deliveries so far
+  uint64_t redeliveries = 0;  // of these, repetitions since the server started
+  uint64_t next_seq = 0;      // the first undelivered sequence
+  uint64_t lasts = 0;         // undelivered messages before it, as in ConsumerReport
+  uint64_t ack_pending = 0;   // delivered and not acknowledged
+  uint64_t redelivered = 0;   // of these, delivered more than once
+  uint64_t requests = 0;      // pull requests that wait
+  int64_t delivered_ns = 0;   // Unix time of the latest delivery; 0: none since the start
+  int64_t acked_ns = 0;       // Unix time of the latest acknowledgement
   bool paused = false;
   GivenUp given_up{};
   std::shared_ptr<const JobFigures> jobs{};  // null without job queue features

@@ -146,7 +146,9 @@ void write_connection(JsonWriter& w, const MonitorInput& in, const ConnectionSna
                       const MonitorQuery& query, PageText* page) {
   const int64_t until = c.stop_ns != 0 ? c.stop_ns : in.now_ns;
   w.begin_object();
-  const std::string_view type = client_type(c.way);
+  // A request of the HTTP API logs in as a WebSocket client, and sets `lang`. One for a file does neither.
+  const bool fetches_files = c.way.protocol == Protocol::http && c.lang.empty();
+  const std::string_view type = fetches_files ? "http" : client_type(c.way);
   w.field("cid", shown_number(c.cid)).field("kind", type.empty() ? "Leafnode" : "Client");
   optional_field(w, "type", type);
   w.field("ip", c.ip);

@@ -139,7 +139,8 @@ void write_consumers(JsonWriter& w, const std::vector<ConsumerSample>& consumers
         .field("name", each.name);
     w.field("waiting", each.waiting)
         .field("oldest", ms(each.oldest_ns))
-        .field("delivered", each.delivered);
+        .field("delivered", each.delivered)
+        .field("redeliveries", each.redeliveries);
     w.field("ack_pending", each.ack_pending).field("max_ack_pending", each.max_ack_pending);
     w.field("redelivered", each.redelivered).field("given_up", each.given_up);
     w.field("delivered_at", ms(each.delivered_ns)).field("acked_at", ms(each.acked_ns));
@@ -201,6 +202,7 @@ const char* way_name(WayIn way) {
   const bool websocket = way.transport == Transport::websocket;
   if (way.protocol == Protocol::leaf) return websocket ? "link, WebSocket" : "link";
   if (way.protocol == Protocol::mqtt) return websocket ? "MQTT, WebSocket" : "MQTT";
+  if (way.protocol == Protocol::http) return "HTTP";
   return websocket ? "WebSocket" : "TCP";
 }
 

@@ -46,10 +46,11 @@ struct ConsumerSample {
 
   std::string account, stream, name;
   Trouble trouble = Trouble::none;
-  int64_t misses_in_ns = 0;  // for will_miss; 0: already missing messages
-  uint64_t waiting = 0;      // undelivered messages
-  int64_t oldest_ns = 0;     // timestamp of the oldest undelivered message
-  uint64_t delivered = 0;    // deliveries so far
+  int64_t misses_in_ns = 0;   // for will_miss; 0: already missing messages
+  uint64_t waiting = 0;       // undelivered messages
+  int64_t oldest_ns = 0;      // timestamp of the oldest undelivered message
+  uint64_t delivered = 0;     // deliveries so far
+  uint64_t redeliveries = 0;  // of these, repetitions since the server started
   uint64_t ack_pending = 0, redelivered = 0;
   int64_t max_ack_pending = 0;
   int64_t delivered_ns = 0, acked_ns = 0;  // the latest delivery and acknowledgement

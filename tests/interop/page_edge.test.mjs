@@ -12,7 +12,7 @@ import { connect as dial } from "node:net";
 import { after, test } from "node:test";
 import { Broker } from "./broker.mjs";
 import { Chromium } from "./chromium.mjs";
-import { within } from "./deadline.mjs";
+import { eventually, within } from "./deadline.mjs";
 import { Line } from "./line.mjs";
 import { drivePage } from "./page_driver.mjs";
 
@@ -52,6 +52,23 @@ test("a link and its outbox, before and after the link is lost", async () => {
   await go("#/links");
   await shows("#outboxes", /OUTBOX\s+3\s+(< )?\d+ s[^]*the link is down/);
   await look("link-lost");
+});
+
+test("redeliveries do not count as new messages", async () => {
+  const manager = await jetstreamManager(client, patience);
+  await manager.streams.add({ name: "AGAIN", subjects: ["again"] });
+  await client.request("again", "x", patience);
+  const subscription = client.subscribe("rejected", { callback: (_, message) => message.respond(`-NAK {"delay":20000000}`) });
+  await manager.consumers.add("AGAIN", { durable_name: "rejecting", ack_policy: "explicit", deliver_subject: "rejected" });
+  await go("#/stream/%24G/AGAIN");
+  const figure = (title) => `(() => {
+    const row = [...document.querySelectorAll("tbody tr")].find((each) => /rejecting/.test(each.textContent) && /New \\/s/.test(each.closest("table").tHead.textContent));
+    return row?.cells[[...row.closest("table").tHead.rows[0].cells].findIndex((cell) => cell.textContent.includes("${title}"))].textContent;
+  })()`;
+  await chromium.picture(1400);
+  await eventually(async () => Number(await chromium.evaluate(figure("Read /s"))) > 0 && await chromium.evaluate(figure("New /s")) === "0");
+  subscription.unsubscribe();
+  await manager.streams.delete("AGAIN");
 });
 
 test("an absent MQTT client is shown by its name", async () => {

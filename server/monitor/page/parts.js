@@ -52,6 +52,7 @@ function keepHour(history) {
 // ---- the status of a consumer
 function why(c) {
   const read = reading(c), lag = c.oldest ? ago(c.oldest) : 0;
+  const advance = pace(`advance ${c.account} ${c.stream} ${c.name}`, c.delivered - c.redeliveries, c.seen);
   if (c.paused) return ["", "paused"];
   if (c.absent) return ["soft", "the client is offline"];
   if (c.owner === "outbox" && (c.waiting || c.ack_pending) && !(read > 0)) return [lag > 300000 ? "warn" : "", "waits for the hub"];
@@ -67,15 +68,15 @@ function why(c) {
   if (!c.read && !(read > 0) && (!active || ago(active) > 5000))
     return [lag > 300000 ? "warn" : "", active ? `no reader for ${span(ago(active))}` : "no reader"];
   if (lag < 5000) return ["soft", "up to date"];
-  const arrive = arriving(c);
-  if (read > (arrive ?? 0) * 1.02) return ["", `catching up, ${span(1000 * c.waiting / (read - (arrive ?? 0)))} to go`];
+  const arrive = arriving(c) ?? 0;
+  if (advance > arrive * 1.02) return ["", `catching up, ${span(1000 * c.waiting / (advance - arrive))} to go`];
   return [lag > 300000 ? "warn" : "", "slower than messages arrive"];
 }
 const reading = c => pace(`read ${c.account} ${c.stream} ${c.name}`, c.delivered, c.seen);
-// A consumer's arrival rate is its delivery rate plus the growth of its backlog.
+// A consumer's arrival rate is its rate of first deliveries plus the growth of its backlog.
 function arriving(c) {
   const key = `${c.account} ${c.stream} ${c.name}`;
-  return pace(`arrive ${key}`, c.delivered + c.waiting, c.seen);
+  return pace(`arrive ${key}`, c.delivered - c.redeliveries + c.waiting, c.seen);
 }
 
 // ---- tables: rows keep their order while pointer or focus is in one

@@ -341,6 +341,7 @@ ConsumerSample StreamWatch::take(const js::ConsumerStats& stats, const StreamSam
   f.waiting = waiting;
   f.oldest_ns = waiting > 0 ? estimated_ns(stream, first_waiting(stats)) : 0;
   f.delivered = stats.delivered;
+  f.redeliveries = stats.redeliveries;
   f.ack_pending = stats.ack_pending;
   f.max_ack_pending = config.ack_policy == js::AckPolicy::none ? 0 : config.max_ack_pending;
   f.redelivered = stats.redelivered;
