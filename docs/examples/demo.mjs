@@ -1,11 +1,13 @@
-// Starts all examples on free ports of 127.0.0.1, prints the address of the gallery, and ends them at Ctrl-C. `./dev demo` runs it.
+// Starts all examples on 127.0.0.1, prints the address of the gallery, and ends them at Ctrl-C. `./dev demo` runs it.
 //
 //   node demo.mjs PIPIT FLOE FOLDER
 //
-// Each example gets a folder in FOLDER, with its bundled page, its configuration and its streams. Only the streams outlast a run.
+// Each example gets a folder in FOLDER, with its bundled page, its configuration and its streams. FOLDER/demo.json keeps the
+// secrets and ports for the next run, so that open pages reconnect. A port that is taken meanwhile is replaced with a free one.
 import { spawn } from "node:child_process";
 import { randomBytes } from "node:crypto";
 import { cpSync, existsSync, mkdirSync, readFileSync, rmSync, writeFileSync } from "node:fs";
+import { createServer } from "node:net";
 import { basename, join, resolve } from "node:path";
 import { fileURLToPath } from "node:url";
 import * as esbuild from "esbuild";
@@ -18,7 +20,11 @@ const [pipit, floe, folder] = process.argv.slice(2).map((path) => resolve(path))
 const here = (path) => fileURLToPath(new URL(path, import.meta.url));
 const ofModule = (path) => here(`../../server/package/page/${path}`);
 const secret = () => `secret${randomBytes(32).toString("hex")}`;
-const environment = { ...process.env, CHAT_SECRET: secret(), BACKEND_PASSWORD: secret() };
+const stateFile = join(folder, "demo.json");
+const { secrets, ports } = existsSync(stateFile) ? JSON.parse(readFileSync(stateFile, "utf8"))
+  : { secrets: { CHAT_SECRET: secret(), BACKEND_PASSWORD: secret() }, ports: {} };
+const environment = { ...process.env, ...secrets };
+const kApplications = ["chat", "editor", "floe", "prices", "coffee", "fleet"], kAddress = /http:\S+(?=\s)/;
 const children = new Set();
 let isEnding = false;
 
@@ -54,19 +60,49 @@ function start(name, [program, ...words], ready, more = {}) {
   });
 }
 
-// The configurations name the usual ports, which only one of them could have.
+// Resolves with the port of the previous run if it is free, and otherwise with 0.
+function portFor(name) {
+  return new Promise((onKnown) => {
+    if (!ports[name]) return onKnown(0);
+    const probe = createServer().on("error", () => onKnown(0)).listen(ports[name], "127.0.0.1", () => probe.close(() => onKnown(ports[name])));
+  });
+}
+
+function remember(name, address) {
+  ports[name] = Number(new URL(address).port);
+  return address;
+}
+
+// The configurations name the usual ports, which only one of them could have. Each server also gets a monitoring page.
 async function startServer(name, configuration = `${name}/${name}.conf`) {
   const file = join(folder, name, basename(configuration));
-  writeFileSync(file, readFileSync(here(configuration), "utf8").replaceAll(/127\.0\.0\.1:\d+/g, "127.0.0.1:-1"));
+  let text = readFileSync(here(configuration), "utf8");
+  if (!/^http:/m.test(text)) text += 'http: "127.0.0.1:8222"\n';
+  for (const [kind, usual] of Object.entries({ nats: 4222, page: 8080, monitor: 8222 }))
+    text = text.replace(`"127.0.0.1:${usual}"`, `"127.0.0.1:${await portFor(`${name} ${kind}`) || -1}"`);
+  writeFileSync(file, text);
   const [log] = await start(name, [pipit, "-c", file], /.*Server is ready/s);
-  const address = (what) => new RegExp(`${what} on (?:ws://)?(\\S+)`).exec(log)?.[1];
-  return { nats: `nats://${address("client connections")}`, page: `http://${address("websocket clients")}/`, monitor: `http://${address("monitor")}/` };
+  const address = (kind, scheme, what) => remember(`${name} ${kind}`, `${scheme}://${new RegExp(`${what} on (?:ws://)?(\\S+)`).exec(log)[1]}`);
+  return { nats: address("nats", "nats", "client connections"), page: `${address("page", "http", "websocket clients")}/`, monitor: `${address("monitor", "http", "monitor")}/` };
 }
 
 async function startWithBackEnd(name, script) {
-  const { nats, page } = await startServer(name);
-  await start(name, [process.execPath, here(`${name}/${script}`)], /is ready/, { NATS_URL: nats });
-  return page;
+  const server = await startServer(name);
+  await start(name, [process.execPath, here(`${name}/${script}`)], /is ready/, { NATS_URL: server.nats });
+  return server;
+}
+
+async function startGame() {
+  const [page] = await start("floe", [floe, String(await portFor("floe")), "public"], kAddress);
+  return { page: remember("floe", page) };
+}
+
+async function startFleet() {
+  const wanted = await Promise.all(["fleet page", "fleet hub", "fleet monitor"].map(portFor));
+  const [page] = await start("fleet", ["python3", here("fleet/fleet.py"), pipit, "public", "--ports", ...wanted.map(String)], kAddress);
+  const { server, monitor } = await (await fetch(`${page}fleet`)).json();
+  remember("fleet hub", server);
+  return { page: remember("fleet page", page), monitor: remember("fleet monitor", monitor) };
 }
 
 function copy(paths, target) {
@@ -89,21 +125,18 @@ async function bundlePages(names, loginService) {
 }
 
 async function startAll() {
-  const kAddress = /http:\S+(?=\s)/;
-  const [loginService] = await start("chat", [process.execPath, here("chat/service.mjs")], kAddress, { LOGIN_PORT: "0" });
-  await bundlePages(["chat", "editor", "floe", "prices", "coffee", "fleet"], loginService);
+  const [loginService] = await start("chat", [process.execPath, here("chat/service.mjs")], kAddress, { LOGIN_PORT: String(await portFor("login")) });
+  await bundlePages(kApplications, remember("login", loginService));
   const site = join(folder, "gallery/docs/examples");
   copy(["index.html", "pictures", "hello.html", "notifications.html", "draw.html", "nats.js"].map((path) => [path, path]), site);
-  const [gallery, { page: chat }, { page: editor }, [game], prices, coffee, [fleet]] = await Promise.all([
-    startServer("gallery", "quickstart.conf"),
-    startServer("chat"),
-    startServer("editor"),
-    start("floe", [floe, "0", "public"], kAddress),
-    startWithBackEnd("prices", "market.mjs"),
-    startWithBackEnd("coffee", "bar.mjs"),
-    start("fleet", ["python3", here("fleet/fleet.py"), pipit, "public"], kAddress),
+  const [gallery, ...started] = await Promise.all([
+    startServer("gallery", "quickstart.conf"), startServer("chat"), startServer("editor"), startGame(),
+    startWithBackEnd("prices", "market.mjs"), startWithBackEnd("coffee", "bar.mjs"),
   ]);
-  const addresses = { nats: gallery.nats, monitor: gallery.monitor, chat, editor, floe: game, prices, coffee, fleet };
+  started.push(await startFleet());  // last, because its vans take any free port
+  writeFileSync(stateFile, JSON.stringify({ secrets, ports }), { mode: 0o600 });
+  const each = (kind) => Object.fromEntries(kApplications.map((name, index) => [name, started[index][kind]]));
+  const addresses = { nats: gallery.nats, monitor: gallery.monitor, ...each("page"), monitors: each("monitor") };
   writeFileSync(join(site, "addresses.json"), JSON.stringify(addresses));
   console.log(`\n  Open ${gallery.page} in a browser. Ctrl-C ends all examples.\n`);
 }

@@ -174,14 +174,14 @@ test("visitors see the history, each other, and who types; their text stays text
 });
 
 test("the list of rooms has the last message and a mark until it is read, also after a reload", async () => {
-  const garden = '#rooms [href="#garden"]';
-  await as("mia", async (nats) => { for (const text of ["The roses are out", "Tea at four?"]) await store(nats, "chat.garden", text); });
-  await says(garden, /Mia: Tea at four\?2 unread$/);
+  const kitchen = '#rooms [href="#kitchen"]';
+  await as("mia", async (nats) => { for (const text of ["The roses are out", "Tea at four?"]) await store(nats, "chat.kitchen", text); });
+  await says(kitchen, /Mia: Tea at four\?2 unread$/);
   await chromium.press("ArrowDown", { alt: true });
   await shows(["mia: The roses are out", "mia: Tea at four?"]);
-  await says(garden, /four\?$/);
+  await says(kitchen, /four\?$/);
   await chromium.go(line.url.replace("ws", "http"));
-  await says(garden, /four\?$/);
+  await says(kitchen, /four\?$/);
   await shows(shown);
 });
 
@@ -274,8 +274,9 @@ test("wildcard presence omits a room of others", () => as("ann", (other) => as("
 test("an invited visitor gets the private room, and stays in the open one", async () => {
   const ben = await signIn(kSite, "ben");
   await chromium.evaluate(`void (globalThis.lobby = ${find(".log:not([hidden])")})`);
-  await signIn(kSite, "ann");
-  await click('[aria-label="Invite Ben to Garden"]');
+  await signIn(`${kSite}/#garden`, "ann");
+  await enter("Tea at four?");
+  await click("#guest-list [name=ben]");
   chromium.show(ben);
   await says('#rooms [href="#garden"]', /Tea at four/);
   ok(await chromium.evaluate("lobby.isConnected && !lobby.hidden"));
@@ -303,7 +304,7 @@ test("on two fronts and a hub, visitors talk, and a moderator removes a message 
     await shows(talk.slice(0, index + 1).map((said) => said.join(": ")));
   }
   chromium.show(tabs.ann);
-  for (const texts of [["The first tomatoes are red!", "Who waters on Sunday?"], ["Lemon cake is in the oven"]]) {
+  for (const texts of [["Lemon cake is in the oven", "Who brings cream?"], ["The first tomatoes are red!"]]) {
     const title = await chromium.evaluate(`${find("#title")}.textContent`);
     await chromium.press("ArrowDown", { alt: true });
     await until(`${find("#title")}.textContent !== "${title}"`);
@@ -311,7 +312,7 @@ test("on two fronts and a hub, visitors talk, and a moderator removes a message 
   }
   chromium.show(tabs.mia);
   await isHere("Ann", "Ben", "Mia");
-  await until('document.title.startsWith("(3)")');
+  await until('document.title.startsWith("(2)")');
   await insist(async () => { chromium.show(tabs.ben); await chromium.type("a"); }, `${find("#typing")}.textContent.includes("Ben")`);
   chromium.show(tabs.mia);
   await look("room");
@@ -350,6 +351,14 @@ test("on two fronts and a hub, visitors talk, and a moderator removes a message 
   chromium.show(tabs.ben);
   await says("#banner", /You are banned until .*\d.* Reason: Too <b>loud<\/b>$/);
   await look("banned");
+  chromium.show(tabs.mia);
+  await click("#show-bans");
+  await says("#ban-list", /^Ben, until/);
+  await look("bans");
+  await click("#ban-list button");
+  await says("#note", /The ban of Ben is lifted/);
+  chromium.show(tabs.ben);
+  await says("#state", /online/);
   chromium.show(tabs.ann);
   await says("#people", /moderator/);
   await click("#sign-out");

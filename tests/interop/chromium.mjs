@@ -139,6 +139,11 @@ export class Chromium {
     await this.#call("Input.dispatchTouchEvent", { type, touchPoints: points.map(([x, y], id) => ({ x, y, id })) });
   }
 
+  // One step of the mouse wheel at a point. A negative `deltaY` scrolls up.
+  async wheel(x, y, deltaY) {
+    await this.#call("Input.dispatchMouseEvent", { type: "mouseWheel", x, y, deltaX: 0, deltaY });
+  }
+
   // What the page keeps: bytes of JavaScript, and nodes, those outside the document too.
   async memory() {
     await this.#call("HeapProfiler.collectGarbage");

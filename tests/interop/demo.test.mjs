@@ -19,7 +19,7 @@ import { examples, here, kFirstScript, root, startDemo } from "./demo_copy.mjs";
 
 globalThis.WebSocket ??= WebSocket;
 const pictures = process.env.PICTURES;
-const demo = startDemo("demo", process.env.FLOE);
+let demo = startDemo("demo", process.env.FLOE);
 const chromium = await Chromium.start();
 after(async () => {
   demo.kill();
@@ -27,7 +27,7 @@ after(async () => {
   await within(demo.closed, "end of the demo");
   rmSync(root, { recursive: true, force: true });
 });
-let gallery, links, windows = [];
+let gallery, links, monitors, windows = [];
 
 async function open(address) {
   windows.push(await chromium.open(address, { first: kFirstScript }));
@@ -88,6 +88,10 @@ test("it prints one address, whose gallery has a picture and a link on loopback 
     equal((await fetch(link)).status, 200, link);
   }
   await look("gallery", false);
+  monitors = await chromium.evaluate('Object.fromEntries([...document.querySelectorAll("#monitors a")].map(({ text, href }) => [text, href]))');
+  deepEqual(Object.keys(monitors), ["Chat", "Shared editor", "Prices", "Coffee bar", "Fleet"]);
+  for (const [name, stream] of [["Chat", "CHAT"], ["Shared editor", "EDITS"], ["Prices", "PRICES"], ["Coffee bar", "ORDERS"], ["Fleet", "telemetry"]])
+    match(await (await fetch(`${monitors[name]}jsz?streams=1`)).text(), new RegExp(`"${stream}"`));
   deepEqual(await chromium.evaluate("[...document.images].map((image) => image.naturalWidth)"), Array(9).fill(600));
 });
 
@@ -272,6 +276,9 @@ test("the dashboard shows all prices, and keeps them current", async () => {
   await open(links.prices);
   await says("#count", /^500$/);
   const first = await chromium.evaluate(`${find("#price")}.textContent`);
+  await chromium.evaluate("scrollTo(0, 1e6)");
+  ok(await chromium.evaluate(`scrollY > 0 && ${find("#chart")}.getBoundingClientRect().top >= 0`), "the chart stays in view");
+  await chromium.evaluate("scrollTo(0, 0)");
   await until(`${find("#price")}.textContent !== "${first}" && /^[1-9]/.test(${find("#rate")}.textContent)`);
   if (pictures) await until(`${find("polyline")}.points.length > 8`);
   await look("prices");
@@ -291,14 +298,21 @@ test("a guest of the coffee bar orders in its own name, and may do nothing else"
     'Publish to "order.ben"', 'Subscription to "notify.ben"', 'Subscription to ">"', 'Subscription to "order.*"', 'Publish to "notify.ben"',
   ].map((what) => `Permissions Violation for ${what}`));
   await look("coffee");
+  await chromium.go(links.coffee);
+  await says("#orders", /^No. 1, Flat whiteYour flat white is ready.$/);
+  await click("#leave");
+  await until(`!${find("#login")}.hidden`);
+  equal(await chromium.evaluate(`${find("[name=password]")}.value`), "");
   for (const token of [undefined, "eyJhbGciOiJub25lIn0.e30."])
     await rejects(wsconnect({ servers: links.coffee.replace("http", "ws"), token }), /Authorization Violation/);
 });
 
 test("what a van measures without a line arrives later, once and in order", async () => {
-  await open(links.fleet);
+  const first = await open(links.fleet);
   await says("#vans section", /[1-9]\d* measurements arrived/);
+  await open(links.fleet);
   await click("#vans button");
+  chromium.show(first);
   await says("#vans section", /No line/);
   // One program drives all vans, so the measurements of the next van show that it has run since the cut.
   const arrived = `Number(/(\\d+) measurements/.exec(${textsOf("#vans output")}[1])[1])`;
@@ -307,6 +321,115 @@ test("what a van measures without a line arrives later, once and in order", asyn
   await click("#vans button");
   await says("#vans section", /[1-9]\d* of them later, 0 missing/);
   await look("fleet");
+});
+
+async function chatAs(number, room) {
+  const window = await open(`${links.chat}#${room}`);
+  await click(`#guests button:nth-child(${number})`);
+  await says("#state", /online/);
+  return window;
+}
+
+const write = (text) => chromium.evaluate(`${find("#text")}.value = ${JSON.stringify(text)}; ${find("#say")}.requestSubmit()`);
+const kShown = textsOf(".log:not([hidden]) .messages .text");
+
+test("scrolling up in the chat keeps the reader's place, and loads all messages", async () => {
+  await chatAs(1, "kitchen");
+  for (let number = 1; number <= 130; ++number) await write(`text ${number}`);
+  await until(`${kShown}.length === 130`);
+  await chromium.go("about:blank");
+  await chromium.go(`${links.chat}#kitchen`);
+  await chromium.picture(1100, 700);
+  await until(`${kShown}.length === 50`);
+  const log = find(".log:not([hidden])"), kStep = 200;
+  const topmost = `Number([...${log}.querySelectorAll(".text")].find((text) => text.getBoundingClientRect().top > 60).textContent.slice(5))`;
+  for (let before = await chromium.evaluate(topmost), now; before > 1; before = now) {
+    await chromium.wheel(600, 300, -kStep);
+    await until(`${topmost} < ${before} || ${log}.querySelector(".older").getBoundingClientRect().top > 0`);
+    await until(`${log}.querySelector(".older").getBoundingClientRect().bottom <= 60`);  // older messages have arrived, if they were due
+    now = await chromium.evaluate(topmost);
+    ok(before - now < 15, `one step went from message ${before} to ${now}`);
+  }
+  equal(await chromium.evaluate(`${kShown}.length`), 130);
+
+  await chromium.evaluate(`${find("#text")}.focus()`);
+  await chromium.type("x".repeat(1500));
+  await chromium.press("Enter");
+  await says("#note", /has 1500 characters/);
+  equal(await chromium.evaluate(`${find("#text")}.value.length`), 1500);
+});
+
+test("a connection that fetches files is no WebSocket client", async () => {
+  await (await fetch(links.prices)).text();  // the connection stays open
+  const { connections } = await (await fetch(`${monitors.Prices}connz`)).json();
+  deepEqual(new Set(connections.filter(({ lang }) => !lang).map(({ type }) => type)), new Set(["http"]));
+  await open(`${monitors.Prices}#/clients`);
+  await says("main", /HTTP/);
+  await chromium.picture(390, 760);
+  ok(await chromium.evaluate(`${find("#filter")}.closest(".head").children[1].offsetWidth`) > 180, "the text beside the filter has room");
+});
+
+test("open pages continue after a restart of the demo, and so do a private room and its invitation", async () => {
+  const hasGarden = `Boolean(${find('#rooms [href="#garden"]')})`;
+  for (const number of [2, 3]) {
+    await chatAs(number, "garden");
+    await says("#note", /Garden is private/);
+    ok(!await chromium.evaluate(hasGarden));
+  }
+  const [ben, mia] = windows;
+  await chromium.go("about:blank", ben);
+  const ann = await chatAs(1, "garden");
+  ok(await chromium.evaluate(`!${find("#private")}.hidden`));
+  await click("#show-people");
+  await click("#guest-list [name=ben]");
+  await says("#note", /Ben is invited/);
+  await look("chat-private", false);
+  for (let number = 0; number < 60; ++number) await write(`after the invitation ${number}`);
+  await until(`${kShown}.length === 60`);
+  const editor = await open(links.editor);
+  await chromium.keepFocus();
+  await click("#guests [name=ben]");
+  await says("#state", /Saved/);
+  const fleet = await open(links.fleet);
+  await says("#status", /Disconnect a van/);
+  const coffee = await open(links.coffee);
+  await chromium.evaluate(`${find("[name=name]")}.value = "ben"; ${find("[name=password]")}.value = "benben"; ${find("#login")}.requestSubmit()`);
+  await click("#menu button");
+  await says("#orders", /Flat white/);
+
+  demo.kill("SIGINT");
+  await within(demo.closed, "end of the demo");
+  await until(`${find("#menu button")}.matches(":disabled")`);
+  chromium.show(fleet);
+  await says("#status", /offline/);
+  await click("#vans button");
+  await says("#status", /does not answer/);
+  chromium.show(editor);
+  await says("#state", /Offline/);
+  await chromium.type("typed while it was down");
+  chromium.show(ann);
+  await says("#banner", /You are offline/);
+  await write("written while it was down");
+  await click("#guest-list [name=mia]");
+  await says("#note", /Mia is not invited: the login service does not answer/);
+
+  demo = startDemo("demo", process.env.FLOE);
+  await within(Promise.race([demo.printed, demo.closed]), "start of the demo");
+  equal(/http:\S+/.exec(demo.said)?.[0], gallery, demo.said);
+  await until(`${kShown}.at(-1) === "written while it was down"`);
+  for (const [window, selector, pattern] of [[editor, "#state", /Saved/], [coffee, "#orders", /is ready/], [fleet, "#status", /Disconnect a van/]]) {
+    chromium.show(window);
+    await says(selector, pattern);
+  }
+  await chromium.go(links.editor, editor);
+  chromium.show(editor);
+  await says(".cm-content", /typed while it was down/);
+  await chromium.go(`${links.chat}#garden`, ben);
+  chromium.show(ben);
+  await until(`${kShown}.at(-1) === "written while it was down"`);
+  chromium.show(mia);
+  await says("#state", /online/);
+  ok(!await chromium.evaluate(hasGarden));
 });
 
 if (pictures) test("pictures of the pages that examples.test.mjs tests", async () => {

@@ -33,4 +33,4 @@ export const kFirstScript = `globalThis.errors = [];
   addEventListener("error", ({ message }) => errors.push(message));
   addEventListener("unhandledrejection", ({ reason }) => errors.push(String(reason)));
   console.error = (...words) => errors.push(words.join(" "));
-  addEventListener("DOMContentLoaded", () => { if (typeof nats === "object") nats.limitMs = 60_000; })`;
+  addEventListener("DOMContentLoaded", () => { if (typeof nats === "object" && nats) nats.limitMs = 60_000; })`;

@@ -59,8 +59,10 @@ if node.found()
   test('interop examples', node, args: ['--test-reporter=tap', files('examples.test.mjs'), '4'],
     env: interop_env, depends: pipit, suite: ['interop', 'jetstream'], protocol: 'tap', timeout: 400)
   if 'floe' in examples
-    test('interop demo', node, args: ['--test-reporter=tap', files('demo.test.mjs')],
-      env: interop_env + {'FLOE': examples['floe'].full_path()}, depends: [pipit, examples['floe']],
+    # In a network of its own, so that no other test takes the demo's ports while it restarts.
+    test('interop demo', python, args: [files('../docs/sandbox.py'), pipit, 'env', 'PIPIT_SERVER=/usr/bin/pipit',
+        node.full_path(), '--test-reporter=tap', files('demo.test.mjs')],
+      env: python_env + {'FLOE': examples['floe'].full_path()}, depends: examples['floe'],
       suite: ['interop', 'jetstream'], protocol: 'tap', timeout: 400)
     test('interop firefox', node, args: ['--test-reporter=tap', files('firefox.test.mjs')],
       env: interop_env + {'FLOE': examples['floe'].full_path()}, depends: [pipit, examples['floe']],

@@ -1,7 +1,7 @@
 #!/usr/bin/env python3
 """Three vans on a map, and lines that you can cut. `./dev demo` bundles the page, and starts this program:
 
-    fleet.py PIPIT PAGES
+    fleet.py PIPIT PAGES [--ports PAGE HUB MONITOR]
 
 Each van has a broker of its own (van.conf), to which its sensors publish. The broker keeps what it has in an outbox, and
 passes it to a stream of the hub (hub.conf), which the page reads. Cut the line of a van, and it goes on measuring. When the
@@ -25,7 +25,7 @@ HERE = Path(__file__).resolve().parent
 FILES = {"/": ("index.html", "text/html"), "/page.js": ("page.js", "text/javascript")}
 VANS = ("ada", "ben", "cleo")
 MEASURE_S = 0.25
-STREAM = {"name": "telemetry", "subjects": ["telemetry.*"], "max_msgs_per_subject": 2000, "allow_direct": True}
+STREAM = {"name": "telemetry", "subjects": ["telemetry.*", "line.*"], "max_msgs_per_subject": 2000, "allow_direct": True}
 
 
 class Line:
@@ -149,9 +149,10 @@ class Page(BaseHTTPRequestHandler):
 
     def do_GET(self) -> None:
         if self.path == "/fleet":
-            vans = [{"name": van, "cut": line.is_cut, "round": [place(van, math.radians(angle)) for angle in range(0, 360, 5)]}
-                    for van, line in self.server.lines.items()]
-            return self.respond(200, "application/json", json.dumps({"server": self.server.hub, "vans": vans}).encode())
+            vans = [{"name": van, "round": [place(van, math.radians(angle)) for angle in range(0, 360, 5)]}
+                    for van in VANS]
+            fleet = {"server": self.server.hub, "monitor": self.server.monitor, "vans": vans}
+            return self.respond(200, "application/json", json.dumps(fleet).encode())
         if self.path not in FILES:
             return self.respond(404, "text/plain", b"no such page\n")
         file, kind = FILES[self.path]
@@ -162,7 +163,7 @@ class Page(BaseHTTPRequestHandler):
         what, _, van = self.path[1:].partition("/")
         if what not in ("cut", "mend") or van not in self.server.lines:
             return self.respond(404, "text/plain", b"no such line\n")
-        self.server.lines[van].cut(what == "cut")
+        self.server.cut(van, what == "cut")
         return self.respond(200, "text/plain", b"")
 
     def log_message(self, *_: object) -> None:
@@ -171,25 +172,39 @@ class Page(BaseHTTPRequestHandler):
 
 class PageServer(ThreadingHTTPServer):
     hub: str  # its address for pages
+    monitor: str
     lines: dict[str, Line]
     pages: Path
+    client: Client  # of the hub
+    lock = threading.Lock()
+
+    def cut(self, van: str, is_cut: bool) -> None:
+        """Pages learn the state of a line from the stream, so all of them agree."""
+        with self.lock:
+            self.lines[van].cut(is_cut)
+            self.client.publish(f"line.{van}", {"cut": is_cut})
 
 
 def main() -> None:
     parser = argparse.ArgumentParser()
     parser.add_argument("broker")
     parser.add_argument("pages", type=Path, help="the folder of the bundled page")
+    parser.add_argument("--ports", type=int, nargs=3, default=[0, 0, 0], metavar=("PAGE", "HUB", "MONITOR"), help="0: any")
     options = parser.parse_args()
+    page_port, hub_port, monitor_port = options.ports
     signal.signal(signal.SIGTERM, lambda *_: signal.raise_signal(signal.SIGINT))
-    with (tempfile.TemporaryDirectory() as name, PageServer(("127.0.0.1", 0), Page) as web,
+    with (tempfile.TemporaryDirectory() as name, PageServer(("127.0.0.1", page_port), Page) as web,
           Brokers(options.broker, Path(name)) as brokers):
         page = f"http://127.0.0.1:{web.server_port}"
-        hub = brokers.start("hub", "hub.conf", PAGE=page)
-        told = json.loads(Client(hub["nats"][0]).request("$JS.API.STREAM.CREATE.telemetry", STREAM))
+        hub = brokers.start("hub", "hub.conf", PAGE=page, WEBSOCKET=f"127.0.0.1:{hub_port or -1}",
+                            MONITOR=f"127.0.0.1:{monitor_port or -1}")
+        web.client = Client(hub["nats"][0])
+        told = json.loads(web.client.request("$JS.API.STREAM.CREATE.telemetry", STREAM))
         if "error" in told:
             raise SystemExit(told["error"]["description"])
         web.pages = options.pages
-        web.hub = hub["websocket"][0]
+        web.hub, web.monitor = hub["websocket"][0], hub["monitoring"][0] + "/"
+        threading.Thread(target=web.client.listen, daemon=True).start()
         web.lines = {van: Line(int(hub["leafnodes"][0].rpartition(":")[2])) for van in VANS}
         for van, line in web.lines.items():
             client = Client(brokers.start(van, "van.conf", VAN=van, HUB=f"nats://127.0.0.1:{line.port}")["nats"][0])

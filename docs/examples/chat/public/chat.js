@@ -5,9 +5,10 @@ import { Pipit, SendError } from "./pipit.js";
 import { Room } from "./room.js";
 
 const kOffline = "You are offline. What you write is sent when the connection is back.";
+const kMaxLength = 1000;  // of a message, which then fits into the stream's `max_msg_size`
 const phone = matchMedia("(width < 44rem)");
 const rooms = new Map();
-let me, current, shownPeople;
+let me, current, shownPeople, invitations;
 
 const pipit = new Pipit({
   login: kLoginService,
@@ -28,7 +29,9 @@ pipit.follow("removed.CHAT", {
 });
 
 function showError(error) {
-  if (!(error instanceof SendError)) {
+  if (error.code === 503 || error.code === 504) {
+    note("The server does not answer. Try again later.");
+  } else if (!(error instanceof SendError)) {
     reportError(error);
     note(error.message);
   } else if (!error.isDiscarded) {
@@ -46,6 +49,10 @@ function showState({ name, user, ban }) {
   $("banner").textContent = ban ? `You are banned until ${dayOf(ban.until).replace("Today", "")} ${timeOf(ban.until)}. ${ban.reason && `Reason: ${ban.reason}`}`
     : name === "offline" ? kOffline : "";
   for (const control of $("say").elements) control.disabled = Boolean(ban);
+  if (isOther) {
+    invitations?.stop();
+    invitations = user && pipit.follow(`invited.${user.claims.sub}`, { onMessage: accept });
+  }
 
   // A new token may name other rooms.
   const names = user?.claims.rooms ?? [];
@@ -56,7 +63,7 @@ function showState({ name, user, ban }) {
       rooms.delete(room.name);
     }
     for (const roomName of names.filter((each) => !rooms.has(each))) {
-      rooms.set(roomName, new Room(pipit, roomName, onRoomChange, removals));
+      rooms.set(roomName, new Room(pipit, roomName, draw, removals));
       $("logs").append(rooms.get(roomName).log);
     }
     for (const room of rooms.values()) room.showWaiting(pipit.waiting);
@@ -68,18 +75,22 @@ function showState({ name, user, ban }) {
   if (!user) $("login").elements.name.focus();
 }
 
-// An invitation is only a hint to get a new token. The login service decides whether that token names the room.
-function onRoomChange(message) {
-  const isInvited = message && message.headers.get("Chat-Guest") === me.id && message.time >= me.claims.iat * 1000;
-  if (isInvited) pipit.renew().catch(showError);
-  draw();
+// A stored invitation waits for its guest. It is only a hint to get a new token: the login service decides whether that names the room.
+async function accept({ sender, text: room }) {
+  if (me.claims.rooms.includes(room)) return;
+  await pipit.renew();
+  if (pipit.state.user?.claims.rooms.includes(room)) note(`${nameOf(sender)} has invited you to ${nameOf(room)}.`);
 }
 
-async function invite(id) {
-  const room = current, body = JSON.stringify({ guest: id.split("#")[1], key: me.claims.hosts.key });
-  if (!(await fetch(kLoginService, { method: "POST", body })).ok) throw new Error("The login service has refused the invitation.");
-  await pipit.send(room.subject, `I have invited ${nameOf(id)} to a private room.`, { headers: { "Chat-Guest": id } });
+async function invite(guest) {
+  const { room, key } = me.claims.hosts;
+  const answer = await fetch(kLoginService, { method: "POST", body: JSON.stringify({ guest, key }) }).catch(() => undefined);
+  if (!answer?.ok) return note(`${nameOf(guest)} is not invited: the login service ${answer ? "has refused it" : "does not answer"}.`);
+  await pipit.send(`invited.${guest}`, room);
+  note(`${nameOf(guest)} is invited.`);
 }
+
+const guestButton = (guest) => element("button", { name: guest, onclick: () => invite(guest).catch(showError) }, `Invite ${nameOf(guest)}`);
 
 // Opens the room that the address names. A phone shows either the list or a room.
 function enter() {
@@ -91,6 +102,10 @@ function enter() {
   $("title").textContent = current ? nameOf(current.name) : "";
   Object.assign($("text"), { value: current?.draft ?? "", placeholder: `Message ${$("title").textContent}` });
   $("show-people").ariaExpanded = "false";
+  $("private").hidden = !current?.isPrivate;
+  $("guest-list").replaceChildren(...current && current.name === me.claims.hosts?.room ? me.claims.guests.map(guestButton) : []);
+  if (me && location.hash.length > 1 && !rooms.has(location.hash.slice(1)))
+    note(`${nameOf(location.hash.slice(1))} is private, or does not exist. Its host can invite you.`);
   draw();
   // On a touch screen, a focused field would cover the room with the keyboard.
   (current ? $(matchMedia("(pointer: coarse)").matches ? "title" : "text") : left?.link)?.focus();
@@ -119,27 +134,36 @@ function personRow({ id, data }) {
   row.dataset.id = id;
   // The role only shows the button. The server decides by its own list of moderators.
   if (me.claims.role === "moderator" && id !== me.id) row.append(element("button", { ariaLabel: `Ban ${nameOf(id)}`, onclick: () => askToBan(id) }, "Ban"));
-  const hosted = me.claims.hosts?.room;
-  if (hosted && hosted !== current.name && id !== me.id)
-    row.append(element("button", { ariaLabel: `Invite ${nameOf(id)} to ${nameOf(hosted)}`, onclick: () => invite(id).catch(showError) }, "Invite"));
   return row;
 }
 
 async function moderate(verb, request) {
-  const { error, fronts } = (await pipit.nats.request(`$PIPIT.${verb}`, JSON.stringify(request), { timeout: 10_000 })).json();
+  const { error, fronts, bans } = JSON.parse((await pipit.request(`$PIPIT.${verb}`, JSON.stringify(request))).text);
   if (error) throw new Error(error.description);
-  return fronts?.silent?.length ? ` It reaches ${fronts.silent.join(" and ")} later.` : "";
+  return { bans, delay: fronts?.silent?.length ? ` It reaches ${fronts.silent.join(" and ")} later.` : "" };
+}
+
+function lift(identity) {
+  $("bans").close();
+  moderate("UNBAN", { identity }).then(({ delay }) => note(`The ban of ${nameOf(identity)} is lifted.${delay}`), showError);
+}
+
+async function showBans() {
+  const { bans } = await moderate("BANS", {});
+  $("ban-list").replaceChildren(...bans.map(({ identity, until }) => element("li", {},
+    `${nameOf(identity)}, until ${dayOf(new Date(until))} ${timeOf(new Date(until))}`,
+    element("button", { ariaLabel: `Lift the ban of ${nameOf(identity)}`, onclick: () => lift(identity) }, "Lift"))));
+  $("bans").showModal();
 }
 
 function askToBan(identity) {
   const form = $("ban").querySelector("form"), name = nameOf(identity);
-  const undo = () => moderate("UNBAN", { identity }).then((more) => note(`The ban of ${name} is lifted.${more}`), showError);
   form.reset();
   form.onsubmit = (event) => {
     event.preventDefault();
     $("ban").close();
     moderate("BAN", { identity, duration: form.duration.value, reason: form.reason.value || undefined })
-      .then((more) => note(`${name} is banned.${more}`, element("button", { onclick: undo }, "Undo")), showError);
+      .then(({ delay }) => note(`${name} is banned.${delay}`, element("button", { onclick: () => lift(identity) }, "Undo")), showError);
   };
   $("ban-title").textContent = `Ban ${name}?`;
   $("ban").showModal();
@@ -180,6 +204,8 @@ $("login").onsubmit = (event) => {
 $("guests").append(...["ann", "ben", "mia"].map((name) =>
   element("button", { type: "button", onclick: () => signIn({ name, password: name + name }) }, avatar(`login#${name}`), nameOf(name))));
 $("sign-out").onclick = () => pipit.signOut();
+$("show-bans").onclick = () => showBans().catch(showError);
+$("bans-close").onclick = () => $("bans").close();
 $("ban-cancel").onclick = () => $("ban").close();
 $("remove-cancel").onclick = () => $("remove").close();
 $("show-people").onclick = () => { $("show-people").ariaExpanded = $("show-people").ariaExpanded !== "true"; };
@@ -187,6 +213,7 @@ $("show-people").onclick = () => { $("show-people").ariaExpanded = $("show-peopl
 $("say").onsubmit = (event) => {
   event.preventDefault();
   const text = $("text").value.trim();
+  if (text.length > kMaxLength) return note(`Not sent: the message has ${text.length} characters, and the limit is ${kMaxLength}.`);
   $("text").value = "";
   if (text) current.send(text).catch(showError);
   $("text").focus();

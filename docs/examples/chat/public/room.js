@@ -40,23 +40,24 @@ export class Room {
   #waiting = element("ol", { className: "waiting", ariaLabel: "Not sent yet" });
   #observer;
 
-  // Calls `changed` with each message that arrives, and without one when the people or the typists have changed.
+  // Calls `changed` when the messages, the people or the typists have changed.
   // `removals` has the sequences of removed messages, and `ask(message)`, which offers a moderator to remove one.
   constructor(pipit, name, changed, removals) {
     this.#removals = removals;
     [this.#pipit, this.#me, this.name, this.subject] = [pipit, pipit.state.user.id, name, `chat.${name}`];
+    this.isPrivate = pipit.state.user.claims.private?.includes(name);
     this.#readKey = `read ${this.#me} ${name}`;
     this.#readUntil = Number(withStorage((storage) => storage.getItem(this.#readKey)));
     this.#start.append(element("b", {}, `Welcome to ${nameOf(name)}`), "This is where the conversation begins.");
     this.link = element("a", { href: `#${name}` }, element("span", { className: "hash", ariaHidden: "true" }, "#"),
-                        element("b", {}, nameOf(name)), this.#time, this.#preview, this.#badge);
+                        element("b", {}, nameOf(name), this.isPrivate ? element("span", { className: "private" }, "Private") : ""), this.#time, this.#preview, this.#badge);
     this.log = element("section", { className: "log", tabIndex: 0, hidden: true, ariaLabel: `Messages in ${name}` },
                        element("div", {}, this.#older, this.#start, this.#messages, this.#waiting));
     this.#observer = new IntersectionObserver((entries) => { if (entries.at(-1).isIntersecting) this.#loadOlder(); }, { root: this.log });
     this.#observer.observe(this.#older);
 
     this.#feed = pipit.follow(this.subject, {
-      onMessage: (message) => { this.#append(message); changed(message); },
+      onMessage: (message) => { this.#append(message); changed(); },
       onLoaded: () => this.#loaded(),
       onReset: () => { this.#clear(); changed(); },
     });
@@ -178,7 +179,12 @@ export class Room {
       // The row that was the first may now continue another.
       const messages = [...older, this.#first.message], rows = messages.map((message, index) => this.#row(message, messages[index - 1]));
       this.#messages.ariaLive = "off";
+      const { scrollTop } = this.log;  // counted from the end, so it still names the reader's place afterwards
       this.#first.row.replaceWith(...rows);
+      this.log.scrollTop = scrollTop;
+      // The observer reports only changes, and the button may still be in view.
+      this.#observer.unobserve(this.#older);
+      this.#observer.observe(this.#older);
       this.#first = { message: older[0], row: rows[0] };
     }
     if (!this.#feed.more && document.activeElement === this.#older) this.log.focus();

@@ -1,4 +1,5 @@
 // The page of the coffee bar. It asks the services of bar.mjs by `request`, which never repeats an order.
+// The list of orders comes from stored messages, so it is the same after an outage, a reload, or in another window.
 import { Pipit } from "pipit-page";
 import { kLoginService } from "./login.js";
 
@@ -15,22 +16,25 @@ function make(tag, properties, ...children) {
 
 const pipit = new Pipit({ login: kLoginService, onState: showState, onError: (error) => status(error.message) });
 const orders = new Map();  // the rows, by the numbers of their orders
-let me, notifications, lastReady;
+let me, notifications;
 
-async function showState({ name, user }) {
+function showState({ name, user }) {
   [$("login").hidden, $("head").hidden, $("bar").hidden] = [Boolean(user), !user, !user];
   status(name === "offline" ? "No connection." : "");
+  $("controls").disabled = name !== "online";
   if (user?.claims.sub !== me) {
     me = user?.claims.sub;
-    orders.clear();
-    $("orders").replaceChildren();
+    clearOrders();
     notifications?.stop();
     if (!me) return;
-    notifications = pipit.subscribe(`notify.${me}`, ({ text }) => showReady(lastReady = JSON.parse(text)));
+    notifications = pipit.follow(`notify.${me}`, { last: 20, onMessage: showOrder, onReset: clearOrders });
     $("who").textContent = nameOf(me);
     $("tries").replaceChildren(...forbidden(me === "ann" ? "ben" : "ann").map(attempt));
   }
-  if (name !== "online") return;
+  if (name === "online" && !$("menu").firstChild) showMenu().catch(() => status("The bar does not answer. Reload the page to try again."));
+}
+
+async function showMenu() {
   const menu = JSON.parse((await pipit.request("menu")).text);
   $("menu").replaceChildren(...menu.map(([drink, cost]) =>
     make("button", { onclick: () => order(drink) }, make("b", {}, drink), make("span", {}, price.format(cost)))));
@@ -38,22 +42,27 @@ async function showState({ name, user }) {
 
 async function order(drink) {
   try {
-    const answer = JSON.parse((await pipit.request(`order.${me}`, drink)).text);
-    status(answer.error);
-    if (answer.error) return;
-    orders.set(answer.order, make("li", {}, make("span", {}, `No. ${answer.order}, ${answer.drink}`), make("em", {}, "in the making")));
-    $("orders").prepend(orders.get(answer.order));
-    if (lastReady?.order === answer.order) showReady(lastReady);  // both have arrived together
+    status(JSON.parse((await pipit.request(`order.${me}`, drink)).text).error);
   } catch (error) {
     status(error.code === 504 ? "The bar has not answered. The order may have been placed." : "The order was not placed.");
   }
 }
 
-function showReady({ order: number, text }) {
-  const row = orders.get(number);
-  if (!row) return status(text);  // it was ordered in another window
-  row.className = "ready";
-  row.lastChild.textContent = text;
+// An order's number is the sequence of its message.
+function showOrder(message) {
+  const { drink, order: number, text } = JSON.parse(message.text);
+  if (drink) {
+    orders.set(message.seq, make("li", {}, make("span", {}, `No. ${message.seq}, ${drink}`), make("em", {}, "in the making")));
+    $("orders").prepend(orders.get(message.seq));
+  } else if (orders.has(number)) {
+    orders.get(number).className = "ready";
+    orders.get(number).lastChild.textContent = text;
+  }
+}
+
+function clearOrders() {
+  orders.clear();
+  $("orders").replaceChildren();
 }
 
 // Rejects if the server refuses the subscription.
@@ -84,6 +93,7 @@ function attempt([title, act]) {
 $("login").onsubmit = (event) => {
   event.preventDefault();
   pipit.signIn(Object.fromEntries(new FormData($("login"))))
+    .then(() => $("login").reset())
     .catch((error) => status(error.code === 401 ? "The name or the password is wrong." : "The login service does not answer."));
 };
 $("leave").onclick = () => pipit.signOut();

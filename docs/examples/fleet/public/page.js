@@ -1,5 +1,6 @@
 // The page of fleet.py. It follows the hub's stream, and draws each measurement on the map.
 import { Pipit } from "pipit-page";
+import { Latest } from "pipit-page/latest";
 
 const kColours = ["#2f6fde", "#1f9d68", "#a04bd1"];
 const kTrail = 160;      // points of a van on the map
@@ -16,14 +17,11 @@ const draw = (parent, tag, attributes) => {
 };
 
 class Van {
-  arrived = 0;
-  late = 0;
-  missing = 0;
-  next;       // number of the measurement that is expected
+  isCut = false;
   points = [];
 
-  constructor({ name, cut, round }, colour) {
-    Object.assign(this, { name, colour, isCut: cut });
+  constructor({ name, round }, colour) {
+    Object.assign(this, { name, colour });
     draw(element("roads"), "polygon", { class: "road", points: round.join(" ") });
     this.marker = draw(element("markers"), "g", {});
     draw(this.marker, "circle", { r: 15, fill: colour, stroke: "#fff", "stroke-width": 3 });
@@ -37,14 +35,19 @@ class Van {
     this.button.onclick = () => this.cut(!this.isCut);
     this.card.append(title, this.told, this.button);
     element("vans").append(this.card);
+    this.clear();
+  }
+
+  // `next` is the number of the measurement that is expected.
+  clear() {
+    Object.assign(this, { arrived: 0, late: 0, missing: 0, next: undefined });
+    for (const point of this.points.splice(0)) point.remove();
     this.show();
   }
 
   async cut(isCut) {
-    const answer = await fetch(`${isCut ? "cut" : "mend"}/${this.name}`, { method: "POST" });
-    if (!answer.ok) return;
-    this.isCut = isCut;
-    this.show();
+    const answer = await fetch(`${isCut ? "cut" : "mend"}/${this.name}`, { method: "POST" }).catch(() => undefined);
+    if (!answer?.ok) element("status").textContent = `The line of ${this.name} is unchanged, because the fleet's program does not answer.`;
   }
 
   take({ number, time, x, y, celsius }, storedAt) {
@@ -81,6 +84,11 @@ async function open() {
   pipit.follow("telemetry.*", {
     last: kTrail * known.length,
     onMessage: ({ subject, text, time }) => vans[subject.split(".")[1]]?.take(JSON.parse(text), time),
+    onReset: () => Object.values(vans).forEach((van) => van.clear()),
+  });
+  const lines = new Latest(pipit, "line.*");
+  lines.watch(() => {
+    for (const van of Object.values(vans)) Object.assign(van, { isCut: JSON.parse(lines.values.get(`line.${van.name}`)?.text ?? "{}").cut }).show();
   });
 }
 open().catch((error) => { element("status").textContent = error.message; });
