@@ -7,10 +7,10 @@
 #include <string>
 #include <vector>
 
-#include "transport/fast_deflate.h"
-#include "transport/ws_deflate.h"
-#include "transport/ws_frame.h"
-#include "transport/ws_stream.h"
+#include "transport/websocket/fast_deflate.h"
+#include "transport/websocket/ws_deflate.h"
+#include "transport/websocket/ws_frame.h"
+#include "transport/websocket/ws_stream.h"
 
 using namespace pipit::net;
 

@@ -1,24 +1,25 @@
 subdir('platform')
 
 # The seam to WebSocket, or its absence.
-ws_files = ['ws_absent.cc']
+ws_files = ['websocket/ws_absent.cc']
 if get_option('websocket')
-  ws_files = ['fast_deflate.cc', 'ws_client_deflate.cc', 'ws_deflate.cc', 'ws_frame.cc', 'ws_reader.cc', 'ws_slow_lane.cc', 'ws_stream.cc',
-              'ws_writer.cc']
+  ws_files = ['websocket/fast_deflate.cc', 'websocket/ws_client_deflate.cc', 'websocket/ws_deflate.cc',
+    'websocket/ws_frame.cc', 'websocket/ws_reader.cc', 'websocket/ws_slow_lane.cc', 'websocket/ws_stream.cc',
+    'websocket/ws_writer.cc']
 endif
 # A library of its own, so that tests may link a broker that has the other lane.
 ws_lane_lib = []
 if get_option('websocket')
-  ws_lane_lib = static_library('pipit_ws_lane', 'ws_lane.cc', kwargs: for_speed)
+  ws_lane_lib = static_library('pipit_ws_lane', 'websocket/ws_lane.cc', kwargs: for_speed)
 endif
-transport_sources = files(ws_files) + files(
-  'handover_stream.cc', 'http/body.cc', 'http/gzip.cc', 'http/head.cc', 'http/response_parser.cc', 'http/response_writer.cc',
-  'loop.cc', 'memory_stream.cc',
-  'proxy_stream.cc', 'sha1.cc', 'slab.cc', 'tcp_stream.cc', 'timer_heap.cc',
-  'tls_handshakes.cc', 'tls_stream.cc', 'worker_pool.cc')
+transport_sources = files(ws_files) + files('handover_stream.cc', 'http/body.cc', 'http/gzip.cc', 'http/head.cc',
+  'http/response_parser.cc', 'http/response_writer.cc', 'loop.cc', 'memory_stream.cc', 'proxy_stream.cc',
+  'websocket/sha1.cc', 'slab.cc', 'tcp_stream.cc', 'timer_heap.cc', 'tls/tls_handshakes.cc', 'tls/tls_stream.cc',
+  'worker_pool.cc')
 # These run once for each listener or connection. start_thread.cc needs exceptions.
-transport_cold = files('proxy_header.cc', 'shown_path.cc', 'start_thread.cc', 'tcp_listener.cc', 'tls_names.cc', 'tls_pem.cc',
-  'tls_issuers.cc', 'ws_client.cc', 'ws_handshake.cc', 'descriptor_reserve.cc')
+transport_cold = files('proxy_header.cc', 'shown_path.cc', 'start_thread.cc', 'tcp_listener.cc', 'tls/tls_names.cc',
+  'tls/tls_pem.cc', 'tls/tls_issuers.cc', 'websocket/ws_client.cc', 'websocket/ws_handshake.cc',
+  'descriptor_reserve.cc')
 transport_lib = static_library('pipit_transport', transport_sources, kwargs: for_speed,
   dependencies: [platform, libmd, wslay, zlib, threads])
 transport_cold_lib = static_library('pipit_transport_cold', transport_cold, kwargs: for_size_with_exceptions,
@@ -38,13 +39,14 @@ elif openssl.found()
 endif
 foreach name, needs : {
     'mbedtls': mbedtls_found ? [mbedtls,
-      ['tls_mbedtls_certificate.cc', 'tls_mbedtls_context.cc', 'tls_mbedtls_crypto.cc', 'tls_mbedtls_session.cc',
-       'tls_mbedtls_signature.cc']] : [],
+      ['tls/tls_mbedtls_certificate.cc', 'tls/tls_mbedtls_context.cc', 'tls/tls_mbedtls_crypto.cc',
+        'tls/tls_mbedtls_session.cc', 'tls/tls_mbedtls_signature.cc']] : [],
     'openssl': openssl.found() ? [
       openssl_needs,
-      ['tls_openssl.cc', 'tls_openssl_certificate.cc', 'tls_openssl_context.cc', 'tls_openssl_crypto.cc',
-       'tls_openssl_session.cc', 'tls_openssl_signature.cc', 'tls_openssl_tickets.cc']] : [],
-    'absent': tls_found ? [] : [[], ['tls_absent.cc']],
+      ['tls/tls_openssl.cc', 'tls/tls_openssl_certificate.cc', 'tls/tls_openssl_context.cc',
+        'tls/tls_openssl_crypto.cc', 'tls/tls_openssl_session.cc', 'tls/tls_openssl_signature.cc',
+        'tls/tls_openssl_tickets.cc']] : [],
+    'absent': tls_found ? [] : [[], ['tls/tls_absent.cc']],
   }
   if needs.length() > 0
     tls_libraries += {name: static_library('pipit_tls_' + name, needs[1], kwargs: for_size,

@@ -8,7 +8,7 @@
 
 #include "protocol/base64.h"
 #include "protocol/utf8.h"
-#include "transport/tls_certificate.h"
+#include "transport/tls/tls_certificate.h"
 
 namespace pipit {
 namespace {

@@ -10,7 +10,7 @@
 #include "pipit_config.h"
 #include "protocol/base64.h"
 #include "server/accounts/auth.h"
-#include "transport/tls_crypto.h"
+#include "transport/tls/tls_crypto.h"
 #if PIPIT_BCRYPT
 #include <crypt.h>
 #endif

@@ -9,7 +9,7 @@
 #include <string_view>
 
 #include "protocol/utf8.h"
-#include "transport/tls_certificate.h"
+#include "transport/tls/tls_certificate.h"
 
 namespace pipit {
 namespace {

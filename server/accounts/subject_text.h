@@ -2,7 +2,7 @@
 #pragma once
 #include <string>
 
-#include "transport/tls_certificate.h"
+#include "transport/tls/tls_certificate.h"
 
 namespace pipit {
 

@@ -18,7 +18,7 @@
 #include "server/broker/login_proof.h"
 #include "server/broker/settings.h"
 #include "transport/platform/clock.h"
-#include "transport/tls_certificate.h"
+#include "transport/tls/tls_certificate.h"
 
 namespace pipit {
 

@@ -4,9 +4,9 @@
 #include <cstddef>
 #include <utility>
 
-#include "transport/tls_certificate.h"
-#include "transport/tls_issuers.h"
-#include "transport/tls_pem.h"
+#include "transport/tls/tls_certificate.h"
+#include "transport/tls/tls_issuers.h"
+#include "transport/tls/tls_pem.h"
 
 namespace pipit {
 namespace {

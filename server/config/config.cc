@@ -40,7 +40,7 @@
 #include "server/threads/mailbox.h"
 #include "transport/platform/file.h"
 #include "transport/shown_path.h"
-#include "transport/ws_handshake.h"
+#include "transport/websocket/ws_handshake.h"
 
 namespace pipit {
 namespace {

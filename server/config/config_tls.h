@@ -4,7 +4,7 @@
 
 #include "pipit/result.h"
 #include "server/config/config_origins.h"
-#include "transport/tls_context.h"
+#include "transport/tls/tls_context.h"
 
 namespace pipit {
 

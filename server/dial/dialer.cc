@@ -15,9 +15,9 @@
 #include "transport/http/response_parser.h"
 #include "transport/platform/socket.h"
 #include "transport/tcp_stream.h"
-#include "transport/tls_certificate.h"
-#include "transport/tls_context.h"
-#include "transport/ws_handshake.h"
+#include "transport/tls/tls_certificate.h"
+#include "transport/tls/tls_context.h"
+#include "transport/websocket/ws_handshake.h"
 
 namespace pipit {
 namespace {

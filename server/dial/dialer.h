@@ -12,9 +12,9 @@
 #include "transport/byte_stream.h"
 #include "transport/loop.h"
 #include "transport/platform/wake.h"
-#include "transport/tls_session.h"
-#include "transport/tls_stream.h"
-#include "transport/ws_client.h"
+#include "transport/tls/tls_session.h"
+#include "transport/tls/tls_stream.h"
+#include "transport/websocket/ws_client.h"
 
 namespace pipit {
 

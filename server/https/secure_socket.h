@@ -5,7 +5,7 @@
 #include <string_view>
 
 #include "server/https/timed_socket.h"
-#include "transport/tls_session.h"
+#include "transport/tls/tls_session.h"
 
 namespace pipit::web {
 

@@ -9,7 +9,7 @@
 #include "server/accounts/abuse_address.h"
 #include "server/auth/abuse_guard.h"
 #include "server/broker/reactor.h"
-#include "transport/ws_handshake.h"
+#include "transport/websocket/ws_handshake.h"
 
 namespace pipit {
 

@@ -33,7 +33,7 @@
 #include "server/broker/settings.h"
 #include "server/ingress/address_slot.h"
 #include "transport/timer_heap.h"
-#include "transport/ws_handshake.h"
+#include "transport/websocket/ws_handshake.h"
 
 namespace pipit {
 

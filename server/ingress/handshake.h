@@ -16,8 +16,8 @@
 #include "server/broker/peer_info.h"
 #include "server/ingress/address_slot.h"
 #include "transport/byte_stream.h"
-#include "transport/tls_stream.h"
-#include "transport/ws_handshake.h"
+#include "transport/tls/tls_stream.h"
+#include "transport/websocket/ws_handshake.h"
 
 namespace pipit {
 

@@ -16,9 +16,9 @@
 #include "server/ingress/listener.h"
 #include "server/ingress/remote_endpoint.h"
 #include "transport/byte_stream.h"
-#include "transport/tls_stream.h"
-#include "transport/ws_handshake.h"
-#include "transport/ws_stream.h"
+#include "transport/tls/tls_stream.h"
+#include "transport/websocket/ws_handshake.h"
+#include "transport/websocket/ws_stream.h"
 
 namespace pipit {
 

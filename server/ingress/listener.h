@@ -19,9 +19,9 @@
 #include "transport/loop.h"
 #include "transport/platform/unix_socket_file.h"
 #include "transport/tcp_listener.h"
-#include "transport/tls_context.h"
-#include "transport/tls_handshakes.h"
-#include "transport/tls_stream.h"
+#include "transport/tls/tls_context.h"
+#include "transport/tls/tls_handshakes.h"
+#include "transport/tls/tls_stream.h"
 
 namespace pipit {
 

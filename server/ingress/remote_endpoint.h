@@ -14,7 +14,7 @@
 #include "server/ingress/address_slot.h"
 #include "server/ingress/admission.h"
 #include "transport/byte_stream.h"
-#include "transport/ws_handshake.h"
+#include "transport/websocket/ws_handshake.h"
 
 namespace pipit {
 

@@ -18,7 +18,7 @@
 #include "server/broker/settings.h"
 #include "server/ingress/refused_origin.h"
 #include "transport/http/head.h"
-#include "transport/ws_handshake.h"
+#include "transport/websocket/ws_handshake.h"
 
 namespace pipit {
 namespace {

@@ -8,7 +8,7 @@
 
 #include "transport/byte_stream.h"
 #include "transport/http/head.h"
-#include "transport/ws_handshake.h"
+#include "transport/websocket/ws_handshake.h"
 
 namespace pipit {
 

@@ -10,8 +10,8 @@
 #include "tests/fuzz/require.h"
 #include "tests/support/ws_frame.h"
 #include "tests/transport/ws_peer.h"
-#include "transport/ws_deflate.h"
-#include "transport/ws_frame.h"
+#include "transport/websocket/ws_deflate.h"
+#include "transport/websocket/ws_frame.h"
 
 using namespace pipit;
 using namespace pipit::net;

@@ -7,7 +7,7 @@
 
 #include "tests/fuzz/require.h"
 #include "tests/transport/ws_peer.h"
-#include "transport/ws_deflate.h"
+#include "transport/websocket/ws_deflate.h"
 
 using namespace pipit::net;
 

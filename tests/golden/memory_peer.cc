@@ -18,7 +18,7 @@
 #include "server/parts/tokens/token_authenticators.h"
 #include "transport/loop.h"
 #include "transport/memory_stream.h"
-#include "transport/ws_stream.h"
+#include "transport/websocket/ws_stream.h"
 
 namespace pipit::golden {
 namespace {

@@ -7,7 +7,7 @@
 #include "server/ingress/listener.h"
 #include "server/parts/built_parts.h"
 #include "server/process/flags.h"
-#include "transport/tls_context.h"
+#include "transport/tls/tls_context.h"
 
 namespace config_tls_test {
 

@@ -17,7 +17,7 @@
 #include "tests/support/deadline.h"
 #include "tests/support/latch.h"
 #include "tests/support/ws_frame.h"
-#include "transport/ws_deflate.h"
+#include "transport/websocket/ws_deflate.h"
 
 namespace connection_test {
 

@@ -15,7 +15,7 @@
 #include "server/parts/tokens/openid/fetched_keys.h"
 #include "server/parts/tokens/openid/openid_token.h"
 #include "server/parts/tokens/openid/token_keys.h"
-#include "transport/tls_signature.h"
+#include "transport/tls/tls_signature.h"
 
 namespace openid_test {
 

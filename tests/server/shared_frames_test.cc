@@ -9,7 +9,7 @@
 #include "server/buffers/shared_text.h"
 #include "tests/server/small_broker.h"
 #include "tests/support/ws_frame.h"
-#include "transport/ws_deflate.h"
+#include "transport/websocket/ws_deflate.h"
 
 namespace shared_frames_test {
 

@@ -12,7 +12,7 @@
 #include "server/crypto/identity.h"
 #include "tests/server/small_broker.h"
 #include "tests/support/ws_frame.h"
-#include "transport/ws_deflate.h"
+#include "transport/websocket/ws_deflate.h"
 
 namespace shared_text_test {
 

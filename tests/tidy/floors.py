@@ -88,6 +88,7 @@ ROWS = {
                 "include"),
     "server/client/": ("object_store service", "key_value streams remote", ".", "js_api"),
     "server/monitor/": ("system streams", "."),
+    "transport/": ("websocket tls", "http", ".", "platform"),
     "jetstream/": (".", "api", "follow transfer", "stream", "consumer schedule", "read", "formats setup",
                    "config runtime", "archive store"),
 }

@@ -33,7 +33,7 @@ CACHE = Path(os.environ.get("XDG_CACHE_HOME") or Path.home() / ".cache", "pipit/
 SETTINGS = (".clang-format", ".clang-tidy", "tests/tidy/linters.txt", "tests/tidy/lint.py")
 
 # Both define what lies behind the same seam.
-ONE_OF_TWO = re.compile(r"transport/tls_(mbedtls|openssl)|.*/platform/portable")
+ONE_OF_TWO = re.compile(r"transport/tls/tls_(mbedtls|openssl)|.*/platform/portable")
 
 
 def run(*command: str | Path, folder: Path) -> tuple[int, str]:

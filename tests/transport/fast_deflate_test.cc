@@ -1,5 +1,5 @@
 // Proves that zlib reads back what FastDeflate writes, whatever the text, and that it is as small as it has to be.
-#include "transport/fast_deflate.h"
+#include "transport/websocket/fast_deflate.h"
 
 #include <doctest/doctest.h>
 

@@ -1,5 +1,5 @@
 // Proves SHA-1 against the vectors of FIPS 180 and at every length around its block size.
-#include "transport/sha1.h"
+#include "transport/websocket/sha1.h"
 
 #include <doctest/doctest.h>
 

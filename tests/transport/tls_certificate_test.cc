@@ -1,5 +1,5 @@
 // Proves that each TLS library finds the same names in a certificate, and refuses broken ones.
-#include "transport/tls_certificate.h"
+#include "transport/tls/tls_certificate.h"
 
 #include <doctest/doctest.h>
 #include <openssl/x509v3.h>

@@ -1,6 +1,6 @@
 // Proves the calls into each TLS library by published examples: NIST SP 800-38A and RFC 4231. The values for GCM and
 // PBKDF2 were made with OpenSSL.
-#include "transport/tls_crypto.h"
+#include "transport/tls/tls_crypto.h"
 
 #include <doctest/doctest.h>
 

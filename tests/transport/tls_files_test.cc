@@ -7,7 +7,7 @@
 #include <string>
 
 #include "tests/transport/tls_pair.h"
-#include "transport/tls_context.h"
+#include "transport/tls/tls_context.h"
 
 namespace tls_files_test {
 

@@ -12,7 +12,7 @@
 #include "tests/support/tls_client.h"
 #include "tests/transport/tcp_pair.h"
 #include "transport/memory_stream.h"
-#include "transport/tls_stream.h"
+#include "transport/tls/tls_stream.h"
 
 namespace pipit::net {
 

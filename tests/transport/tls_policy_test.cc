@@ -1,7 +1,7 @@
 // Proves whom a TlsContext lets in and how: client certificates, pins, versions, suites, curves,
 // which certificate is shown, session tickets and their limits, the bound on handshakes under way,
 // and the words for names that are wrong. The peer is OpenSSL.
-#include "transport/tls_context.h"
+#include "transport/tls/tls_context.h"
 
 #include <doctest/doctest.h>
 

@@ -9,8 +9,8 @@
 #include <string>
 
 #include "tests/transport/tls_pair.h"
-#include "transport/tls_names.h"
-#include "transport/tls_session.h"
+#include "transport/tls/tls_names.h"
+#include "transport/tls/tls_session.h"
 
 namespace tls_session_client_test {
 

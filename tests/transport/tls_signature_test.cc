@@ -1,6 +1,6 @@
 // Proves the signatures of tokens with the examples of RFC 7515 (A.2, A.3), and that nothing near them
 // is right.
-#include "transport/tls_signature.h"
+#include "transport/tls/tls_signature.h"
 
 #include <doctest/doctest.h>
 

@@ -1,7 +1,7 @@
 // Proves what TlsStream does with bytes once certificates are right: handshakes however the bytes
 // come, records out of writes, a slow reader, pauses, both ends of a session, and peers that do not
 // speak TLS or stop doing so. The peer is OpenSSL.
-#include "transport/tls_stream.h"
+#include "transport/tls/tls_stream.h"
 
 #include <doctest/doctest.h>
 

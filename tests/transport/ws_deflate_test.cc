@@ -1,6 +1,6 @@
 // Proves permessage-deflate: messages in and out are independent, limits hold before memory is
 // spent, what is corrupt ends the connection, and a slow reader or a paused handler loses nothing.
-#include "transport/ws_deflate.h"
+#include "transport/websocket/ws_deflate.h"
 
 #include <doctest/doctest.h>
 
@@ -8,7 +8,7 @@
 #include <zlib.h>
 
 #include "tests/transport/ws_peer.h"
-#include "transport/ws_frame.h"
+#include "transport/websocket/ws_frame.h"
 
 namespace ws_deflate_test {
 

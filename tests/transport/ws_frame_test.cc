@@ -1,6 +1,6 @@
 // Proves frame heads of every length form, unmasking at every size, phase and distance against a
 // loop over single bytes, and close payloads.
-#include "transport/ws_frame.h"
+#include "transport/websocket/ws_frame.h"
 
 #include <doctest/doctest.h>
 

@@ -1,12 +1,12 @@
 // Proves the WebSocket upgrade: each check in nats-server's order with its answer, origins, offers
 // of compression, what is remembered of the client; and the head as it arrives, in pieces or too
 // long.
-#include "transport/ws_handshake.h"
+#include "transport/websocket/ws_handshake.h"
 
 #include <doctest/doctest.h>
 
 #include "tests/transport/ws_peer.h"
-#include "transport/ws_deflate.h"
+#include "transport/websocket/ws_deflate.h"
 
 namespace ws_handshake_test {
 

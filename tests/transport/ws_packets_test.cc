@@ -9,8 +9,8 @@
 #include <vector>
 
 #include "tests/transport/ws_peer.h"
-#include "transport/ws_deflate.h"
-#include "transport/ws_frame.h"
+#include "transport/websocket/ws_deflate.h"
+#include "transport/websocket/ws_frame.h"
 
 namespace ws_packets_test {
 

@@ -11,7 +11,7 @@
 
 #include "tests/support/ws_frame.h"
 #include "transport/memory_stream.h"
-#include "transport/ws_stream.h"
+#include "transport/websocket/ws_stream.h"
 
 namespace pipit::net {
 

@@ -5,7 +5,7 @@
 #include <malloc.h>
 
 #include "tests/transport/ws_peer.h"
-#include "transport/ws_frame.h"
+#include "transport/websocket/ws_frame.h"
 
 namespace ws_reading_test {
 

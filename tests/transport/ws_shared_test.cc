@@ -3,7 +3,7 @@
 #include <doctest/doctest.h>
 
 #include "tests/transport/ws_peer.h"
-#include "transport/ws_frame.h"
+#include "transport/websocket/ws_frame.h"
 
 namespace ws_shared_test {
 

@@ -5,7 +5,7 @@
 #include <algorithm>
 
 #include "tests/transport/ws_peer.h"
-#include "transport/ws_frame.h"
+#include "transport/websocket/ws_frame.h"
 
 namespace ws_writing_test {
 

@@ -16,8 +16,8 @@
 #include "transport/loop.h"
 #include "transport/tcp_listener.h"
 #include "transport/tcp_stream.h"
-#include "transport/ws_frame.h"
-#include "transport/ws_stream.h"
+#include "transport/websocket/ws_frame.h"
+#include "transport/websocket/ws_stream.h"
 
 using namespace pipit;
 using namespace pipit::net;

@@ -14,7 +14,7 @@
 #include "server/nats/connection.h"
 #include "server/parts/http/http_api.h"
 #include "transport/memory_stream.h"
-#include "transport/ws_stream.h"
+#include "transport/websocket/ws_stream.h"
 
 namespace pipit::test {
 

@@ -1,6 +1,6 @@
 // Makes a broker of which wslay parses every frame: linked before the library, this definition is
 // the one that counts.
-#include "transport/ws_stream.h"
+#include "transport/websocket/ws_stream.h"
 
 namespace pipit::net {
 

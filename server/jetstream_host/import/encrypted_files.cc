@@ -8,7 +8,7 @@
 #include "jetstream/archive/highway_hash.h"
 #include "pipit_config.h"
 #include "protocol/sha256.h"
-#include "transport/tls_crypto.h"
+#include "transport/tls/tls_crypto.h"
 #if PIPIT_NKEYS
 #include <sodium.h>
 #endif

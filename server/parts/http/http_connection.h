@@ -30,7 +30,7 @@
 #include "server/parts/http/request_login.h"
 #include "server/parts/http/static_files/file_download.h"
 #include "transport/http/head.h"
-#include "transport/ws_handshake.h"
+#include "transport/websocket/ws_handshake.h"
 
 namespace pipit::http_api {
 

@@ -20,7 +20,7 @@
 #include "server/broker/endpoint.h"
 #include "server/parts/http/event_format.h"
 #include "transport/http/head.h"
-#include "transport/ws_handshake.h"
+#include "transport/websocket/ws_handshake.h"
 
 namespace pipit::http_api {
 

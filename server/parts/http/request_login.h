@@ -13,7 +13,7 @@
 #include "server/parts/http/login_tokens.h"
 #include "server/parts/http/request.h"
 #include "transport/http/head.h"
-#include "transport/ws_handshake.h"
+#include "transport/websocket/ws_handshake.h"
 
 namespace pipit::http_api {
 

@@ -2,7 +2,7 @@
 
 #include "server/config/config_bans.h"
 #include "server/config/config_origins.h"
-#include "transport/tls_pem.h"
+#include "transport/tls/tls_pem.h"
 
 namespace pipit::static_files {
 

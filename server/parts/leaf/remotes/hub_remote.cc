@@ -17,7 +17,7 @@
 #include "server/parts/leaf/remotes/hub_login.h"
 #include "server/parts/leaf/remotes/outbound_leaf_link.h"
 #include "transport/loop.h"
-#include "transport/tls_pem.h"
+#include "transport/tls/tls_pem.h"
 
 namespace pipit {
 namespace {

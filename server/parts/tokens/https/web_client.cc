@@ -7,7 +7,7 @@
 
 #include "server/https/secure_socket.h"
 #include "transport/http/response_parser.h"
-#include "transport/tls_session.h"
+#include "transport/tls/tls_session.h"
 
 namespace pipit::web {
 namespace {

@@ -17,7 +17,7 @@
 #include "server/https/secure_socket.h"
 #include "server/parts/tokens/https/web_address.h"
 #include "transport/platform/wake.h"
-#include "transport/tls_context.h"
+#include "transport/tls/tls_context.h"
 
 namespace pipit::web {
 

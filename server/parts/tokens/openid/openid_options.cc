@@ -14,9 +14,9 @@
 #include "server/parts/tokens/https/web_address.h"
 #include "server/parts/tokens/openid/claim_template.h"
 #include "server/parts/tokens/openid/key_file.h"
-#include "transport/tls_context.h"
-#include "transport/tls_crypto.h"
-#include "transport/tls_signature.h"
+#include "transport/tls/tls_context.h"
+#include "transport/tls/tls_crypto.h"
+#include "transport/tls/tls_signature.h"
 
 namespace pipit {
 namespace {

@@ -10,9 +10,9 @@
 #include "server/accounts/auth.h"
 #include "server/crypto/nkey.h"
 #include "server/files/config_encoding.h"
-#include "transport/tls_crypto.h"
-#include "transport/tls_pem.h"
-#include "transport/tls_signature.h"
+#include "transport/tls/tls_crypto.h"
+#include "transport/tls/tls_pem.h"
+#include "transport/tls/tls_signature.h"
 
 namespace pipit::openid {
 namespace {

@@ -7,7 +7,7 @@
 #include <vector>
 
 #include "pipit/result.h"
-#include "transport/tls_signature.h"
+#include "transport/tls/tls_signature.h"
 
 namespace pipit::openid {
 
@@ -42,7 +42,7 @@ Result<std::vector<TokenKey>> parse_pem_keys(std::string_view text);
 // The value of "jwks_uri" if `json` is the discovery document of a provider; empty if it is not.
 std::string keys_address(std::string_view json);
 
-// Slow: see transport/tls_signature.h. One thread at a time for a key and its copies.
+// Slow: see transport/tls/tls_signature.h. One thread at a time for a key and its copies.
 bool verify(const TokenKey& key, std::string_view data, std::string_view signature);
 
 }  // namespace pipit::openid

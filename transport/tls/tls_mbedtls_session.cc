@@ -1,0 +1,292 @@
+#include "transport/tls/tls_session.h"
+
+#include <algorithm>
+#include <cstring>
+#include <string>
+#include <string_view>
+#include <vector>
+
+#include "transport/platform/address.h"
+#include "transport/platform/system_data.h"
+#include "transport/tls/tls_mbedtls.h"
+#include "transport/tls/tls_names.h"
+
+namespace pipit::net {
+
+namespace {
+
+// Null: the library's own words do.
+const char* fault_of_server(uint32_t faults) {
+  if ((faults & MBEDTLS_X509_BADCERT_NOT_TRUSTED) != 0) return kCertificateUntrusted;
+  if ((faults & MBEDTLS_X509_BADCERT_EXPIRED) != 0) return kCertificateExpired;
+  if ((faults & MBEDTLS_X509_BADCERT_FUTURE) != 0) return kCertificateEarly;
+  return (faults & MBEDTLS_X509_BADCERT_CN_MISMATCH) != 0 ? kCertificateOfAnother : nullptr;
+}
+
+// What a client needs to verify the chain of its server.
+struct ServerCheck {
+  std::string address;  // that the client asks for, as bytes; empty: it has a name
+  const mbedtls_x509_crt* authorities = nullptr;
+  uint32_t untrusted = 0;  // that fault, if an issuer has it
+};
+
+bool is_listed(const mbedtls_x509_crt& certificate, const mbedtls_x509_crt* list) {
+  for (; list != nullptr; list = list->next)
+    if (list->raw.len == certificate.raw.len &&
+        std::memcmp(list->raw.p, certificate.raw.p, list->raw.len) == 0)
+      return true;
+  return false;
+}
+
+// Called for each certificate of a server's chain, its own last. As in Go, that one needs no issuer if it is among the
+// authorities itself, and its key usage does not matter.
+int check_server(void* context, mbedtls_x509_crt* certificate, int depth, uint32_t* faults) {
+  constexpr int kIpAddress = MBEDTLS_ASN1_CONTEXT_SPECIFIC | 7;
+  ServerCheck& check = *static_cast<ServerCheck*>(context);
+  check.untrusted |= *faults & MBEDTLS_X509_BADCERT_NOT_TRUSTED;
+  *faults &= ~check.untrusted;
+  if (depth != 0) return 0;
+  if (!is_listed(*certificate, check.authorities)) *faults |= check.untrusted;
+  mbed::forget_extension(*certificate, MBEDTLS_X509_EXT_KEY_USAGE);
+  // The library is not told an address, because it would send it as SNI, which RFC 6066 forbids.
+  const std::string& wanted = check.address;
+  if (wanted.empty()) return 0;
+  for (const mbedtls_x509_sequence* i = &certificate->subject_alt_names; i != nullptr; i = i->next)
+    if ((i->buf.tag & (MBEDTLS_ASN1_TAG_CLASS_MASK | MBEDTLS_ASN1_TAG_VALUE_MASK)) == kIpAddress &&
+        std::string_view(reinterpret_cast<const char*>(i->buf.p), i->buf.len) == wanted)
+      return 0;
+  *faults |= MBEDTLS_X509_BADCERT_CN_MISMATCH;
+  return 0;
+}
+
+// The system's verdict on the whole chain replaces the library's, except for the name and dates of the server's own certificate.
+int check_by_system(void* context, mbedtls_x509_crt* certificate, int depth, uint32_t* faults) {
+  if (depth != 0) {
+    *faults = 0;
+    return 0;
+  }
+  std::vector<std::string_view> chain;
+  for (const mbedtls_x509_crt* each = certificate; each != nullptr; each = each->next)
+    chain.emplace_back(reinterpret_cast<const char*>(each->raw.p), each->raw.len);
+  *faults &= ~uint32_t{MBEDTLS_X509_BADCERT_NOT_TRUSTED};
+  if (!system_trusts_server(chain)) *faults |= MBEDTLS_X509_BADCERT_NOT_TRUSTED;
+  return check_server(context, certificate, depth, faults);
+}
+
+// Called for each certificate of a client's chain, its own last.
+int record_chain(void* context, mbedtls_x509_crt* certificate, int depth, uint32_t*) {
+  auto& chain = *static_cast<std::vector<std::string>*>(context);
+  chain.emplace(chain.begin(), reinterpret_cast<const char*>(certificate->raw.p),
+                certificate->raw.len);
+  // Go checks only the extended usage of a client's certificate, so some authorities omit "digital signature".
+  if (depth == 0) mbed::forget_extension(*certificate, MBEDTLS_X509_EXT_KEY_USAGE);
+  return 0;
+}
+
+}  // namespace
+
+struct TlsSession::Impl {
+  std::shared_ptr<const TlsContext> context;
+  mbed::Ssl ssl;
+  // The buffers of the call that is under way.
+  std::string_view* in = nullptr;
+  std::string* out = nullptr;
+  std::string fault;
+  bool client = false;
+  ServerCheck server;
+  std::vector<std::string> chain;  // see TlsPeer
+
+  static int send(void* self, const unsigned char* bytes, size_t size) {
+    static_cast<Impl*>(self)->out->append(reinterpret_cast<const char*>(bytes), size);
+    return static_cast<int>(size);
+  }
+  static int receive(void* self, unsigned char* room, size_t size) {
+    std::string_view& in = *static_cast<Impl*>(self)->in;
+    if (in.empty()) return MBEDTLS_ERR_SSL_WANT_READ;
+    const size_t count = std::min(size, in.size());
+    std::memcpy(room, in.data(), count);
+    in.remove_prefix(count);
+    return static_cast<int>(count);
+  }
+  // `code` is what a call of the library gave that is neither success nor bytes.
+  Status status(int code);
+  bool wrong_certificate();
+  std::string pin() const;  // of the client's key, 32 bytes; empty: it showed no certificate
+  bool pinned() const;
+  void find_resumed_chain();
+};
+
+TlsSession::Status TlsSession::Impl::status(int code) {
+  switch (code) {
+    case MBEDTLS_ERR_SSL_WANT_READ:
+      return Status::want_input;
+    case MBEDTLS_ERR_SSL_PEER_CLOSE_NOTIFY:
+      return Status::closed;
+#ifdef MBEDTLS_ERR_SSL_RECEIVED_NEW_SESSION_TICKET
+    case MBEDTLS_ERR_SSL_RECEIVED_NEW_SESSION_TICKET:
+      return Status::done;
+#endif
+    default:
+      break;
+  }
+  fault = mbed::error_text(code);
+  if (code == MBEDTLS_ERR_X509_CERT_VERIFY_FAILED) {
+    const uint32_t faults = mbedtls_ssl_get_verify_result(ssl.get());
+    if (const char* const known = client ? fault_of_server(faults) : nullptr; known != nullptr) {
+      fault = known;
+      return Status::failed;
+    }
+    char reasons[512];
+    const int size = mbedtls_x509_crt_verify_info(reasons, sizeof reasons, ": ", faults);
+    if (size > 0) fault = "certificate" + std::string(reasons, static_cast<size_t>(size));
+    while (fault.ends_with('\n')) fault.pop_back();
+    std::replace(fault.begin(), fault.end(), '\n', ';');
+  }
+  return Status::failed;
+}
+
+// mbedTLS lets any certificate in where none would do.
+bool TlsSession::Impl::wrong_certificate() {
+  if (!context->impl().verify_optional) return false;
+  constexpr uint32_t kNotJudged = 0xffffffff;  // yet, since 3.6; before that it is good until then
+  const uint32_t faults = mbedtls_ssl_get_verify_result(ssl.get());
+  if (faults == kNotJudged) return mbed::handshake_over(ssl.get());
+  return (faults & ~uint32_t{MBEDTLS_X509_BADCERT_MISSING}) != 0;
+}
+
+std::string TlsSession::Impl::pin() const {
+  const mbedtls_x509_crt* shown = mbedtls_ssl_get_peer_cert(ssl.get());
+  if (shown == nullptr) return {};
+  unsigned char digest[32];
+  mbed::sha256(shown->pk_raw.p, shown->pk_raw.len, digest);
+  return {reinterpret_cast<const char*>(digest), sizeof digest};
+}
+
+bool TlsSession::Impl::pinned() const {
+  const auto& pins = context->impl().pins;
+  return pins.empty() || std::find(pins.begin(), pins.end(), pin()) != pins.end();
+}
+
+// A ticket contains only the client's own certificate, and is accepted only if an authority has issued that directly.
+void TlsSession::Impl::find_resumed_chain() {
+  const TlsContext::Impl& policy = context->impl();
+  const mbedtls_x509_crt* const shown = mbedtls_ssl_get_peer_cert(ssl.get());
+  if (!policy.verify || shown == nullptr || !chain.empty()) return;
+  uint32_t errors = 0;
+  if (mbedtls_x509_crt_verify_with_profile(const_cast<mbedtls_x509_crt*>(shown),
+                                           policy.authorities.get(), nullptr, &policy.profile,
+                                           nullptr, &errors, &record_chain, &chain) != 0)
+    chain.clear();
+}
+
+TlsSession::TlsSession(std::unique_ptr<Impl> impl) : impl_(std::move(impl)) {}
+TlsSession::~TlsSession() = default;
+
+std::unique_ptr<TlsSession> TlsSession::make(std::shared_ptr<const TlsContext> context) {
+  auto impl = std::make_unique<Impl>();
+  impl->context = std::move(context);
+  mbedtls_ssl_context* ssl = impl->ssl.get();
+  if (mbedtls_ssl_setup(ssl, impl->context->impl().config.get()) != 0) return nullptr;
+  mbedtls_ssl_set_bio(ssl, impl.get(), &Impl::send, &Impl::receive, nullptr);
+  if (impl->context->impl().verify) mbedtls_ssl_set_verify(ssl, &record_chain, &impl->chain);
+  return std::unique_ptr<TlsSession>(new TlsSession(std::move(impl)));
+}
+
+std::unique_ptr<TlsSession> TlsSession::make_client(std::shared_ptr<const TlsContext> context,
+                                                    const std::string& host) {
+  std::unique_ptr<TlsSession> session = make(std::move(context));
+  if (session == nullptr) return nullptr;
+  Impl& impl = *session->impl_;
+  impl.client = true;
+  impl.server = {parse_ip(host), impl.context->impl().authorities.get()};
+  if (mbedtls_ssl_set_hostname(impl.ssl.get(),
+                               impl.server.address.empty() ? host.c_str() : nullptr) != 0)
+    return nullptr;
+  mbedtls_ssl_set_verify(impl.ssl.get(),
+                         impl.context->impl().asks_system ? &check_by_system : &check_server,
+                         &impl.server);
+  return session;
+}
+
+TlsSession::Status TlsSession::handshake(std::string_view& in, std::string& out) {
+  impl_->in = &in;
+  impl_->out = &out;
+  mbedtls_ssl_context* const ssl = impl_->ssl.get();
+  int code = 0;
+  while (code == 0 && !mbed::handshake_over(ssl)) {
+    code = mbedtls_ssl_handshake_step(ssl);
+    // A client that asks for small records gets none, as from Go: mbedTLS would agree, and then not
+    // cut its own certificates to them.
+    mbed::forget_fragment_length(ssl);
+    if (code == 0 && impl_->wrong_certificate()) {
+      mbedtls_ssl_send_alert_message(ssl, MBEDTLS_SSL_ALERT_LEVEL_FATAL,
+                                     MBEDTLS_SSL_ALERT_MSG_BAD_CERT);
+      return impl_->status(MBEDTLS_ERR_X509_CERT_VERIFY_FAILED);
+    }
+  }
+  if (code != 0) {
+    // The one failure of which mbedTLS says nothing to the peer.
+    if (code == MBEDTLS_ERR_SSL_NO_CLIENT_CERTIFICATE)
+      mbedtls_ssl_send_alert_message(ssl, MBEDTLS_SSL_ALERT_LEVEL_FATAL,
+                                     MBEDTLS_SSL_ALERT_MSG_HANDSHAKE_FAILURE);
+    return impl_->status(code);
+  }
+  impl_->find_resumed_chain();
+  if (impl_->pinned()) return Status::done;
+  impl_->fault = std::string(impl_->client ? "the server's" : "the client's") +
+                 " certificate is not in pinned_certs";
+  mbedtls_ssl_send_alert_message(ssl, MBEDTLS_SSL_ALERT_LEVEL_FATAL,
+                                 MBEDTLS_SSL_ALERT_MSG_BAD_CERT);
+  return Status::failed;
+}
+
+TlsSession::Status TlsSession::read(std::string_view& in, std::span<std::byte> room, size_t& got,
+                                    std::string& out) {
+  impl_->in = &in;
+  impl_->out = &out;
+  got = 0;
+  const int result = mbedtls_ssl_read(impl_->ssl.get(),
+                                      reinterpret_cast<unsigned char*>(room.data()), room.size());
+  if (result < 0) return impl_->status(result);
+  got = static_cast<size_t>(result);  // 0: of an empty record
+  return Status::done;
+}
+
+bool TlsSession::write(std::string_view plain, std::string& out) {
+  std::string_view nothing;
+  impl_->in = &nothing;
+  impl_->out = &out;
+  const int result = mbedtls_ssl_write(
+      impl_->ssl.get(), reinterpret_cast<const unsigned char*>(plain.data()), plain.size());
+  if (result == static_cast<int>(plain.size())) return true;
+  impl_->status(result);
+  return false;
+}
+
+void TlsSession::close(std::string& out) {
+  impl_->out = &out;
+  mbedtls_ssl_close_notify(impl_->ssl.get());
+}
+
+size_t TlsSession::max_plain() const {
+  const int size = mbedtls_ssl_get_max_out_record_payload(impl_->ssl.get());
+  return size > 0 ? std::min(static_cast<size_t>(size), kMaxRecord) : 512;
+}
+
+TlsPeer TlsSession::peer() const {
+  TlsPeer peer;
+  const char* version = mbedtls_ssl_get_version(impl_->ssl.get());
+  peer.version = std::string_view(version).starts_with("TLSv") ? version + 4 : version;
+  peer.cipher_suite = mbedtls_ssl_get_ciphersuite(impl_->ssl.get());
+  if (peer.cipher_suite.starts_with("TLS1-3-")) peer.cipher_suite.replace(0, 7, "TLS-");
+  std::replace(peer.cipher_suite.begin(), peer.cipher_suite.end(), '-', '_');
+  if (const mbedtls_x509_crt* shown = mbedtls_ssl_get_peer_cert(impl_->ssl.get()))
+    peer.certificate.assign(reinterpret_cast<const char*>(shown->raw.p), shown->raw.len);
+  peer.pin = pin_text(impl_->pin());
+  peer.chain = impl_->chain;
+  return peer;
+}
+
+const std::string& TlsSession::fault() const { return impl_->fault; }
+
+}  // namespace pipit::net
