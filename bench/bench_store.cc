@@ -9,9 +9,9 @@
 #include <filesystem>
 #include <string>
 
-#include "jetstream/store/disk_vfs.h"
-#include "jetstream/store/file_store.h"
-#include "jetstream/store/state.h"
+#include "jetstream/store/disk/disk_vfs.h"
+#include "jetstream/store/file/file_store.h"
+#include "jetstream/store/state/state.h"
 #include "tests/sim/counting_vfs.h"
 
 namespace {

@@ -7,7 +7,7 @@
 
 #include "jetstream/consumer/consumer_log.h"
 #include "jetstream/consumer/rewind.h"
-#include "jetstream/store/memory_vfs.h"
+#include "jetstream/store/disk/memory_vfs.h"
 
 namespace pipit::js {
 

@@ -13,7 +13,7 @@
 #include "jetstream/formats/api_types.h"
 #include "jetstream/setup/pattern_set.h"
 #include "jetstream/setup/purge_log.h"
-#include "jetstream/store/memory_store.h"
+#include "jetstream/store/memory/memory_store.h"
 #include "protocol/headers.h"
 #include "protocol/subject.h"
 

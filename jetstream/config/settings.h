@@ -12,7 +12,7 @@
 #include "jetstream/config/account_limits.h"
 #include "jetstream/config/damage_log.h"
 #include "jetstream/config/file_limit.h"
-#include "jetstream/store/memory_pool.h"
+#include "jetstream/store/memory/memory_pool.h"
 #include "protocol/jetstream/api_level.h"
 #include "protocol/permit.h"
 #include "protocol/time_zone.h"

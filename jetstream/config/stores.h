@@ -7,7 +7,7 @@
 #include "jetstream/config/internal_streams.h"
 #include "jetstream/config/standing_streams.h"
 #include "jetstream/config/stored_streams.h"
-#include "jetstream/store/memory_store.h"
+#include "jetstream/store/memory/memory_store.h"
 #include "jetstream/store/store.h"
 
 namespace pipit::js {

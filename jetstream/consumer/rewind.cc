@@ -14,8 +14,8 @@
 #include "jetstream/config/consumer_config_json.h"
 #include "jetstream/config/stream_config_json.h"
 #include "jetstream/consumer/consumer_log.h"
-#include "jetstream/store/file_store.h"
-#include "jetstream/store/restored_ranges.h"
+#include "jetstream/store/file/file_store.h"
+#include "jetstream/store/file/recovery/restored_ranges.h"
 #include "jetstream/store/varint.h"
 #include "protocol/jetstream/outbox_restored.h"
 

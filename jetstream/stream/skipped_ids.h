@@ -9,7 +9,7 @@
 #include <unordered_map>
 #include <utility>
 
-#include "jetstream/store/record.h"
+#include "jetstream/store/records/record.h"
 #include "server/buffers/budget/memory_owner.h"
 
 namespace pipit::js {

@@ -4,7 +4,7 @@
 #include <utility>
 #include <vector>
 
-#include "jetstream/store/memory_room.h"
+#include "jetstream/store/memory/memory_room.h"
 #include "jetstream/store/refusals.h"
 #include "protocol/mqtt/queue_name.h"
 

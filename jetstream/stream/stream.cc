@@ -7,7 +7,7 @@
 #include "jetstream/consumer/later.h"
 #include "jetstream/runtime/publish_results.h"
 #include "jetstream/setup/pattern_set.h"
-#include "jetstream/store/memory_store.h"
+#include "jetstream/store/memory/memory_store.h"
 #include "jetstream/store/refusals.h"
 #include "jetstream/stream/backfill.h"
 #include "jetstream/stream/letter_post.h"

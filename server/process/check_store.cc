@@ -9,8 +9,8 @@
 
 #include "jetstream/api/catalogue.h"
 #include "jetstream/storage.h"
-#include "jetstream/store/check.h"
-#include "jetstream/store/disk_vfs.h"
+#include "jetstream/store/disk/disk_vfs.h"
+#include "jetstream/store/repair/check.h"
 #include "server/jetstream_host/setup/store_folder.h"
 
 namespace pipit {

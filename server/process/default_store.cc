@@ -5,7 +5,7 @@
 #include <string>
 #include <system_error>
 
-#include "jetstream/store/disk_vfs.h"
+#include "jetstream/store/disk/disk_vfs.h"
 #include "server/files/file_path.h"
 #include "server/jetstream_host/import/nats_store.h"
 #include "server/jetstream_host/setup/store_folder.h"

@@ -7,7 +7,7 @@
 #include <utility>
 
 #include "jetstream/storage.h"
-#include "jetstream/store/memory_vfs.h"
+#include "jetstream/store/disk/memory_vfs.h"
 #include "pipit/server.h"
 #include "protocol/to_size.h"
 #include "server/jetstream_host/import/import_accounts.h"

@@ -4,8 +4,8 @@
 #include <cstdint>
 #include <cstdlib>
 
-#include "jetstream/store/checkpoint.h"
-#include "jetstream/store/file_store.h"
+#include "jetstream/store/file/file_store.h"
+#include "jetstream/store/state/checkpoint.h"
 #include "tests/sim/sim_vfs.h"
 
 using namespace pipit;

@@ -4,9 +4,9 @@
 #include <cstdint>
 #include <cstdlib>
 
-#include "jetstream/store/index_file.h"
-#include "jetstream/store/index_writer.h"
-#include "jetstream/store/state.h"
+#include "jetstream/store/index/index_file.h"
+#include "jetstream/store/index/index_writer.h"
+#include "jetstream/store/state/state.h"
 #include "tests/sim/sim_vfs.h"
 
 using namespace pipit;

@@ -3,8 +3,8 @@
 #include <cstdint>
 #include <cstdlib>
 
-#include "jetstream/store/packing.h"
-#include "jetstream/store/record_block.h"
+#include "jetstream/store/records/packing.h"
+#include "jetstream/store/records/record_block.h"
 
 using namespace pipit::js::store;
 

@@ -3,7 +3,7 @@
 #include <cstdint>
 #include <cstdlib>
 
-#include "jetstream/store/segment_scan.h"
+#include "jetstream/store/records/segment_scan.h"
 
 using namespace pipit::js::store;
 

@@ -6,8 +6,8 @@
 #include <doctest/doctest.h>
 
 #include "jetstream/api/api.h"
-#include "jetstream/store/file_store.h"
-#include "jetstream/store/memory_store.h"
+#include "jetstream/store/file/file_store.h"
+#include "jetstream/store/memory/memory_store.h"
 #include "jetstream/stream/direct_reader.h"
 #include "jetstream/stream/shard.h"
 #include "jetstream/stream/stream.h"

@@ -9,7 +9,7 @@
 #include <vector>
 
 #include "jetstream/consumer/consumer.h"
-#include "jetstream/store/memory_store.h"
+#include "jetstream/store/memory/memory_store.h"
 
 namespace consumer_events_test {
 

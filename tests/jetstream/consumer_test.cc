@@ -8,7 +8,7 @@
 #include <vector>
 
 #include "jetstream/config/settings.h"
-#include "jetstream/store/memory_store.h"
+#include "jetstream/store/memory/memory_store.h"
 #include "protocol/jetstream/ack_subject.h"
 
 namespace consumer_test {

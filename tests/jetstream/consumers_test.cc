@@ -13,7 +13,7 @@
 #include <utility>
 
 #include "jetstream/consumer/consumer_log.h"
-#include "jetstream/store/file_store.h"
+#include "jetstream/store/file/file_store.h"
 #include "jetstream/stream/direct_reader.h"
 #include "jetstream/stream/shard.h"
 #include "jetstream/stream/stream.h"

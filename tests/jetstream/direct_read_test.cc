@@ -4,7 +4,7 @@
 
 #include <doctest/doctest.h>
 
-#include "jetstream/store/memory_store.h"
+#include "jetstream/store/memory/memory_store.h"
 
 namespace direct_read_test {
 

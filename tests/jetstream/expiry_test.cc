@@ -8,8 +8,8 @@
 #include <string>
 #include <vector>
 
-#include "jetstream/store/file_store.h"
-#include "jetstream/store/memory_store.h"
+#include "jetstream/store/file/file_store.h"
+#include "jetstream/store/memory/memory_store.h"
 #include "tests/sim/sim_vfs.h"
 
 namespace expiry_test {

@@ -6,7 +6,7 @@
 
 #include <map>
 
-#include "jetstream/store/memory_store.h"
+#include "jetstream/store/memory/memory_store.h"
 
 namespace interest_test {
 

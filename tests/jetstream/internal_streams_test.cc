@@ -5,7 +5,7 @@
 
 #include <string>
 
-#include "jetstream/store/memory_store.h"
+#include "jetstream/store/memory/memory_store.h"
 
 namespace internal_streams_test {
 

@@ -14,8 +14,8 @@
 
 #include "jetstream/api/catalogue.h"
 #include "jetstream/config/job_keys.h"
-#include "jetstream/store/file_store.h"
-#include "jetstream/store/memory_store.h"
+#include "jetstream/store/file/file_store.h"
+#include "jetstream/store/memory/memory_store.h"
 #include "jetstream/stream/direct_reader.h"
 #include "jetstream/stream/job_streams.h"
 #include "jetstream/stream/stream.h"

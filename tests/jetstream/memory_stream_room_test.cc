@@ -8,7 +8,7 @@
 #include <string>
 #include <vector>
 
-#include "jetstream/store/memory_store.h"
+#include "jetstream/store/memory/memory_store.h"
 #include "jetstream/store/refusals.h"
 
 namespace pipit::js::store::memory_stream_room_test {

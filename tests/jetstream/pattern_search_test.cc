@@ -12,10 +12,10 @@
 
 #include "jetstream/read/range_search.h"
 #include "jetstream/setup/pattern_set.h"
-#include "jetstream/store/file_store.h"
-#include "jetstream/store/memory_store.h"
+#include "jetstream/store/file/file_store.h"
+#include "jetstream/store/log/segment_files.h"
+#include "jetstream/store/memory/memory_store.h"
 #include "jetstream/store/read_meter.h"
-#include "jetstream/store/segment_files.h"
 #include "protocol/subject.h"
 #include "tests/jetstream/store/store_fixture.h"
 

@@ -10,7 +10,7 @@
 #include <vector>
 
 #include "jetstream/formats/publish_headers.h"
-#include "jetstream/store/memory_store.h"
+#include "jetstream/store/memory/memory_store.h"
 #include "tests/jetstream/store/store_fixture.h"
 
 namespace schedules_test {

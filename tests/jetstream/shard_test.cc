@@ -6,7 +6,7 @@
 
 #include <atomic>
 
-#include "jetstream/store/file_store.h"
+#include "jetstream/store/file/file_store.h"
 #include "jetstream/stream/direct_reader.h"
 #include "jetstream/stream/stream.h"
 #include "tests/sim/sim_vfs.h"

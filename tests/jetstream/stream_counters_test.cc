@@ -6,7 +6,7 @@
 
 #include <string>
 
-#include "jetstream/store/memory_store.h"
+#include "jetstream/store/memory/memory_store.h"
 
 namespace stream_counters_test {
 

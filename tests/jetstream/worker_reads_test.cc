@@ -11,7 +11,7 @@
 #include <vector>
 
 #include "jetstream/consumer/message_search.h"
-#include "jetstream/store/file_store.h"
+#include "jetstream/store/file/file_store.h"
 #include "tests/sim/counting_vfs.h"
 #include "tests/sim/failing_vfs.h"
 #include "tests/sim/sim_jetstream.h"

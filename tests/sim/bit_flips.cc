@@ -13,8 +13,8 @@
 #include <deque>
 #include <map>
 
-#include "jetstream/store/file_store.h"
-#include "jetstream/store/record_block.h"
+#include "jetstream/store/file/file_store.h"
+#include "jetstream/store/records/record_block.h"
 #include "tests/sim/format1.h"
 #include "tests/sim/sim_vfs.h"
 

@@ -24,7 +24,7 @@
 #include <vector>
 
 #include "jetstream/consumer/consumer_log.h"
-#include "jetstream/store/file_store.h"
+#include "jetstream/store/file/file_store.h"
 #include "jetstream/stream/consumers.h"
 #include "jetstream/stream/direct_reader.h"
 #include "jetstream/stream/shard.h"

@@ -5,7 +5,7 @@
 #include <set>
 
 #include "jetstream/config/job_keys.h"
-#include "jetstream/store/record_block.h"
+#include "jetstream/store/records/record_block.h"
 #include "jetstream/transfer/backup_writer.h"
 #include "protocol/rfc3339.h"
 #include "tests/sim/scene_steps.h"

@@ -6,13 +6,13 @@
 #include <string_view>
 #include <utility>
 
-#include "jetstream/store/checkpoint.h"
-#include "jetstream/store/index_file.h"
-#include "jetstream/store/index_writer.h"
-#include "jetstream/store/record_formats.h"
-#include "jetstream/store/segment_files.h"
-#include "jetstream/store/segment_scan.h"
-#include "jetstream/store/state.h"
+#include "jetstream/store/index/index_file.h"
+#include "jetstream/store/index/index_writer.h"
+#include "jetstream/store/log/segment_files.h"
+#include "jetstream/store/records/record_formats.h"
+#include "jetstream/store/records/segment_scan.h"
+#include "jetstream/store/state/checkpoint.h"
+#include "jetstream/store/state/state.h"
 
 namespace pipit::sim {
 namespace {

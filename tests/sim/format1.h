@@ -5,7 +5,7 @@
 #include <functional>
 #include <string>
 
-#include "jetstream/store/record.h"
+#include "jetstream/store/records/record.h"
 #include "jetstream/store/vfs.h"
 #include "pipit/result.h"
 

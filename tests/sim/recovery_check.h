@@ -7,7 +7,7 @@
 #pragma once
 #include <string>
 
-#include "jetstream/store/file_store.h"
+#include "jetstream/store/file/file_store.h"
 #include "tests/sim/store_model.h"
 
 namespace pipit::sim {

@@ -18,8 +18,8 @@
 #include <utility>
 #include <vector>
 
-#include "jetstream/store/checkpoint.h"
-#include "jetstream/store/file_store.h"
+#include "jetstream/store/file/file_store.h"
+#include "jetstream/store/state/checkpoint.h"
 #include "tests/sim/sim_vfs.h"
 
 namespace {

@@ -11,7 +11,7 @@
 #include <vector>
 
 #include "jetstream/api/api.h"
-#include "jetstream/store/file_store.h"
+#include "jetstream/store/file/file_store.h"
 #include "jetstream/stream/direct_reader.h"
 #include "jetstream/stream/shard.h"
 #include "protocol/subject.h"

@@ -15,9 +15,9 @@
 #include <cstdlib>
 #include <cstring>
 
-#include "jetstream/store/check.h"
-#include "jetstream/store/file_store.h"
-#include "jetstream/store/record_block.h"
+#include "jetstream/store/file/file_store.h"
+#include "jetstream/store/records/record_block.h"
+#include "jetstream/store/repair/check.h"
 #include "tests/sim/clock_steps.h"
 #include "tests/sim/format1.h"
 #include "tests/sim/recovery_check.h"

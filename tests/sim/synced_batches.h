@@ -6,9 +6,9 @@
 #include <map>
 #include <string>
 
-#include "jetstream/store/checkpoint.h"
-#include "jetstream/store/mark.h"
-#include "jetstream/store/segment_files.h"
+#include "jetstream/store/log/segment_files.h"
+#include "jetstream/store/records/mark.h"
+#include "jetstream/store/state/checkpoint.h"
 #include "tests/sim/sim_vfs.h"
 
 namespace pipit::sim {

@@ -16,7 +16,7 @@ from tests.support.project_files import project_files
 PRODUCT = ("jetstream/", "protocol/", "server/", "transport/")
 MAX_METHODS = 90
 # These classes are larger already. Lower a ceiling when its class shrinks, and never raise it.
-CEILINGS = {"jetstream/store/file_store.h: FileStore": 162,
+CEILINGS = {"jetstream/store/file/file_store.h: FileStore": 162,
             "jetstream/consumer/consumer.h: Consumer": 105,
             "jetstream/stream/stream.h: Stream": 99,
             "server/parts/mqtt/mqtt_connection.h: MqttConnection": 99}

@@ -91,6 +91,7 @@ ROWS = {
     "transport/": ("websocket tls", "http", ".", "platform"),
     "jetstream/": (".", "api", "follow transfer", "stream", "consumer schedule", "read", "formats setup",
                    "config runtime", "archive store"),
+    "jetstream/store/": ("repair", "file", "log", "state", "index memory platform", "records disk", "."),
 }
 
 # Each folder of PARTS_FOLDER is an optional part (pipit/parts.h). The rest of the library is the core, except for the folders

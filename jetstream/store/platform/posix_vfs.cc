@@ -14,9 +14,9 @@
 #include <optional>
 #include <utility>
 
-#include "jetstream/store/disk_vfs.h"
+#include "jetstream/store/disk/disk_vfs.h"
 #include "jetstream/store/platform/disk_calls.h"
-#include "jetstream/store/record.h"
+#include "jetstream/store/records/record.h"
 
 #if defined(__SANITIZE_THREAD__)
 #define PIPIT_HAS_TSAN

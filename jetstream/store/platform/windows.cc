@@ -8,7 +8,7 @@
 #include <system_error>
 #include <utility>
 
-#include "jetstream/store/disk_vfs.h"
+#include "jetstream/store/disk/disk_vfs.h"
 #include "jetstream/store/large_blocks.h"
 #include "jetstream/store/start_thread.h"
 

@@ -12,7 +12,7 @@
 #include <string>
 #include <utility>
 
-#include "jetstream/store/disk_vfs.h"
+#include "jetstream/store/disk/disk_vfs.h"
 
 namespace pipit::js::store {
 namespace {

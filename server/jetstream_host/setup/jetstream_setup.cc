@@ -2,8 +2,8 @@
 
 #include "jetstream/jetstream.h"
 #include "jetstream/runtime/dropped_copies.h"
-#include "jetstream/store/disk_vfs.h"
-#include "jetstream/store/memory_vfs.h"
+#include "jetstream/store/disk/disk_vfs.h"
+#include "jetstream/store/disk/memory_vfs.h"
 
 #include <algorithm>
 #include <cerrno>

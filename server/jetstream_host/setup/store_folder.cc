@@ -4,9 +4,9 @@
 #include <filesystem>
 
 #include "jetstream/storage.h"
-#include "jetstream/store/disk_vfs.h"
-#include "jetstream/store/memory_vfs.h"
-#include "jetstream/store/stream_list.h"
+#include "jetstream/store/disk/disk_vfs.h"
+#include "jetstream/store/disk/memory_vfs.h"
+#include "jetstream/store/file/recovery/stream_list.h"
 #include "server/broker/broker.h"
 #include "server/buffers/budget/memory_use.h"
 #include "server/config/config_origins.h"

@@ -12,8 +12,8 @@
 #include <vector>
 
 #include "jetstream/jetstream.h"
-#include "jetstream/store/disk_vfs.h"
-#include "jetstream/store/memory_vfs.h"
+#include "jetstream/store/disk/disk_vfs.h"
+#include "jetstream/store/disk/memory_vfs.h"
 #include "protocol/figure_text.h"
 #include "server/files/file_path.h"
 #include "server/https/host_port.h"

@@ -3,7 +3,7 @@
 #include <cstdlib>
 #include <utility>
 
-#include "jetstream/store/disk_vfs.h"
+#include "jetstream/store/disk/disk_vfs.h"
 #include "transport/platform/file.h"
 
 namespace pipit {

@@ -1,6 +1,6 @@
 // Proves that a BloomFilter knows every id or subject of its index and few others, and keeps to its budget; and that a
 // lookup reads no index of a segment that lacks its id or subject.
-#include "jetstream/store/bloom_filter.h"
+#include "jetstream/store/index/bloom_filter.h"
 
 #include <doctest/doctest.h>
 

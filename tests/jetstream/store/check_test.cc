@@ -1,12 +1,12 @@
 // Proves that check() calls a store sound that is, finds a flipped bit wherever one costs
 // something, changes nothing unless asked, and that what it repaired opens with all that was good.
-#include "jetstream/store/check.h"
+#include "jetstream/store/repair/check.h"
 
 #include <map>
 
 #include <doctest/doctest.h>
 
-#include "jetstream/store/file_store.h"
+#include "jetstream/store/file/file_store.h"
 #include "tests/jetstream/store/segment_places.h"
 #include "tests/jetstream/store/store_fixture.h"
 #include "tests/sim/sim_vfs.h"

@@ -1,11 +1,11 @@
 // Proves that a save of the checkpoint leaves the old or the new one whatever call the power goes
 // at; that one damaged copy costs nothing and two are refused; that later versions are refused; and
 // that a State is read back as it was written.
-#include "jetstream/store/checkpoint.h"
+#include "jetstream/store/state/checkpoint.h"
 
 #include <doctest/doctest.h>
 
-#include "jetstream/store/state.h"
+#include "jetstream/store/state/state.h"
 #include "tests/sim/sim_vfs.h"
 
 namespace pipit::js::store::checkpoint_test {

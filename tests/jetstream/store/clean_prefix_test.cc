@@ -6,9 +6,9 @@
 #include <string>
 #include <vector>
 
-#include "jetstream/store/accepted_losses.h"
-#include "jetstream/store/check.h"
-#include "jetstream/store/checkpoint.h"
+#include "jetstream/store/file/recovery/accepted_losses.h"
+#include "jetstream/store/repair/check.h"
+#include "jetstream/store/state/checkpoint.h"
 #include "tests/jetstream/store/store_fixture.h"
 #include "tests/sim/failing_vfs.h"
 

@@ -10,8 +10,8 @@
 
 #include <doctest/doctest.h>
 
-#include "jetstream/store/check.h"
-#include "jetstream/store/record_block.h"
+#include "jetstream/store/records/record_block.h"
+#include "jetstream/store/repair/check.h"
 #include "tests/jetstream/store/store_fixture.h"
 #include "tests/sim/failing_vfs.h"
 

@@ -9,9 +9,9 @@
 
 #include <doctest/doctest.h>
 
-#include "jetstream/store/check.h"
-#include "jetstream/store/memory_store.h"
-#include "jetstream/store/stream_list.h"
+#include "jetstream/store/file/recovery/stream_list.h"
+#include "jetstream/store/memory/memory_store.h"
+#include "jetstream/store/repair/check.h"
 #include "tests/jetstream/store/store_fixture.h"
 #include "tests/sim/failing_vfs.h"
 

@@ -4,8 +4,8 @@
 
 #include <doctest/doctest.h>
 
-#include "jetstream/store/check.h"
-#include "jetstream/store/write_health.h"
+#include "jetstream/store/disk/write_health.h"
+#include "jetstream/store/repair/check.h"
 #include "tests/jetstream/store/store_fixture.h"
 #include "tests/sim/failing_vfs.h"
 

@@ -1,7 +1,7 @@
 // Proves what a FileStore promises besides surviving (store_sim) and what every store does
 // (store_contract_test.cc): erasure, separation of streams; that 100 streams written at once share
 // their syncs; and that a full disk answers at once, lets deletions through and recovers by itself.
-#include "jetstream/store/file_store.h"
+#include "jetstream/store/file/file_store.h"
 
 #include <algorithm>
 #include <cerrno>
@@ -13,8 +13,8 @@
 
 #include <doctest/doctest.h>
 
-#include "jetstream/store/disk_vfs.h"
-#include "jetstream/store/store_thread.h"
+#include "jetstream/store/disk/disk_vfs.h"
+#include "jetstream/store/file/store_thread.h"
 #include "tests/jetstream/store/store_fixture.h"
 #include "tests/support/temp_dir.h"
 

@@ -2,7 +2,7 @@
 // messages over few and many subjects; that taking back undoes adding; that the cache of blocks
 // stays within its size; that an index made again is held in memory only where its file cannot be
 // written; that one sorted on the disk has the same bytes; and that a flipped bit of the file is an error, never another answer.
-#include "jetstream/store/index_file.h"
+#include "jetstream/store/index/index_file.h"
 
 #include <algorithm>
 #include <array>
@@ -10,9 +10,9 @@
 
 #include <doctest/doctest.h>
 
-#include "jetstream/store/index_builder.h"
-#include "jetstream/store/index_writer.h"
-#include "jetstream/store/segment_files.h"
+#include "jetstream/store/index/index_writer.h"
+#include "jetstream/store/log/index_builder.h"
+#include "jetstream/store/log/segment_files.h"
 #include "tests/sim/counting_vfs.h"
 #include "tests/sim/sim_vfs.h"
 

@@ -2,7 +2,7 @@
 // of them, and that it is answered as of one moment all the same.
 #include <algorithm>
 
-#include "jetstream/store/memory_store.h"
+#include "jetstream/store/memory/memory_store.h"
 #include "tests/jetstream/store/store_fixture.h"
 
 namespace pipit::js::store::long_question_test {

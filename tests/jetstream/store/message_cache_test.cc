@@ -1,5 +1,5 @@
 // The cache gives back what it was given or nothing, in bounded memory.
-#include "jetstream/store/message_cache.h"
+#include "jetstream/store/file/message_cache.h"
 
 #include <doctest/doctest.h>
 

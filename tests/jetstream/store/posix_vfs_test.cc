@@ -1,6 +1,6 @@
 // Proves that DiskVfs does on a real directory what Vfs promises: bytes come back, lengths hold, a
 // directory is had by one at a time, and errors carry their errno.
-#include "jetstream/store/disk_vfs.h"
+#include "jetstream/store/disk/disk_vfs.h"
 
 #include <fcntl.h>
 #include <sched.h>

@@ -3,7 +3,7 @@
 #include <algorithm>
 #include <random>
 
-#include "jetstream/store/memory_store.h"
+#include "jetstream/store/memory/memory_store.h"
 #include "tests/jetstream/store/store_fixture.h"
 
 namespace pipit::js::store::prefix_test {

@@ -1,7 +1,7 @@
 // Proves that what docs/STORE_FORMAT.md draws is what the code writes, byte by byte; that a record
 // is read back as it was written, at its own place only; and that no cut and no flipped bit makes a
 // reader crash, see what was not written, or miss more than the record it struck.
-#include "jetstream/store/record.h"
+#include "jetstream/store/records/record.h"
 
 #include <fstream>
 #include <map>
@@ -12,7 +12,7 @@
 
 #include <doctest/doctest.h>
 
-#include "jetstream/store/segment_scan.h"
+#include "jetstream/store/records/segment_scan.h"
 #include "tests/sim/format1.h"
 #include "tests/sim/sim_vfs.h"
 

@@ -1,6 +1,6 @@
 // Proves what a start does by itself: it carries out what was begun, tells nobody who is not ready
 // yet, and knows an end that damage took from one that a kill or a power cut has left.
-#include "jetstream/store/check.h"
+#include "jetstream/store/repair/check.h"
 #include "tests/jetstream/store/store_fixture.h"
 
 namespace pipit::js::store::recovery_test {

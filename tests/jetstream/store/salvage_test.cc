@@ -11,9 +11,9 @@
 
 #include <doctest/doctest.h>
 
-#include "jetstream/store/check.h"
-#include "jetstream/store/checkpoint.h"
-#include "jetstream/store/segment_scan.h"
+#include "jetstream/store/records/segment_scan.h"
+#include "jetstream/store/repair/check.h"
+#include "jetstream/store/state/checkpoint.h"
 #include "tests/jetstream/store/store_fixture.h"
 #include "tests/sim/failing_vfs.h"
 

@@ -5,7 +5,7 @@
 
 #include <doctest/doctest.h>
 
-#include "jetstream/store/file_store.h"
+#include "jetstream/store/file/file_store.h"
 #include "tests/jetstream/store/segment_places.h"
 #include "tests/sim/sim_vfs.h"
 

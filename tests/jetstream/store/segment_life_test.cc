@@ -8,7 +8,7 @@
 
 #include <doctest/doctest.h>
 
-#include "jetstream/store/check.h"
+#include "jetstream/store/repair/check.h"
 #include "tests/jetstream/store/store_fixture.h"
 #include "tests/sim/counting_vfs.h"
 

@@ -5,7 +5,7 @@
 #include <string_view>
 #include <vector>
 
-#include "jetstream/store/segment_scan.h"
+#include "jetstream/store/records/segment_scan.h"
 
 namespace pipit::js::store {
 

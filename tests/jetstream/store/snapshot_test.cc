@@ -1,6 +1,6 @@
 // Proves that readers of many messages miss no key that is overwritten meanwhile: a snapshot stays as
 // it was, and every other question is answered as of a moment at which the key had a value.
-#include "jetstream/store/file_snapshot.h"
+#include "jetstream/store/file/file_snapshot.h"
 
 #include <algorithm>
 #include <map>

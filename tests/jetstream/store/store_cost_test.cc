@@ -7,7 +7,7 @@
 #include <functional>
 #include <thread>
 
-#include "jetstream/store/file_store.h"
+#include "jetstream/store/file/file_store.h"
 #include "tests/jetstream/store/segment_places.h"
 #include "tests/sim/counting_vfs.h"
 #include "tests/sim/sim_vfs.h"

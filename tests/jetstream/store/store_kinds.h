@@ -6,8 +6,8 @@
 
 #include <doctest/doctest.h>
 
-#include "jetstream/store/file_store.h"
-#include "jetstream/store/memory_store.h"
+#include "jetstream/store/file/file_store.h"
+#include "jetstream/store/memory/memory_store.h"
 #include "tests/sim/sim_vfs.h"
 
 namespace pipit::js::store {

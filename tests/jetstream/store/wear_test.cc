@@ -11,7 +11,7 @@
 
 #include <doctest/doctest.h>
 
-#include "jetstream/store/check.h"
+#include "jetstream/store/repair/check.h"
 #include "tests/jetstream/store/store_fixture.h"
 
 namespace pipit::js::store::wear_test {

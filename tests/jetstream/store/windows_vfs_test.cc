@@ -9,7 +9,7 @@
 
 #include <doctest/doctest.h>
 
-#include "jetstream/store/disk_vfs.h"
+#include "jetstream/store/disk/disk_vfs.h"
 #include "tests/windows/held_file.h"
 
 namespace pipit::js::store::windows_vfs_test {

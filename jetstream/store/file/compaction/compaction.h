@@ -1,0 +1,85 @@
+// Compaction: the schedule by which deleted payloads leave the files, also where a rewrite would free little space.
+//
+// The interval has 64 steps. Each segment belongs to one step, by a hash of its base time, which its compacted copy inherits.
+// So every segment has one turn in each interval, and the writes are spread evenly from the first start on. The file `compaction`
+// has the last finished step; a start catches up with the steps that it has missed. FileStore::compact_some() runs the stages.
+//
+// For the thread that calls FileStore::tidy(), unless a method says otherwise. A method with a State needs the store's lock.
+#pragma once
+#include <atomic>
+#include <bitset>
+#include <cstddef>
+#include <cstdint>
+#include <functional>
+#include <memory>
+#include <set>
+#include <vector>
+
+#include "jetstream/store/state/state.h"
+#include "jetstream/store/vfs.h"
+#include "pipit/result.h"
+
+namespace pipit::js::store {
+
+class Compaction {
+ public:
+  static constexpr const char* kName = "compaction";
+  enum class Stage : uint8_t {
+    idle,
+    rewriting,  // the step's segments that have deleted messages are sealed and rewritten
+    releasing,  // a checkpoint releases all segments without messages
+    wiping,     // old records leave the ends of reused files, `spare` and `room`
+  };
+
+  // `vfs` outlives this. An interval of 0 turns the schedule off.
+  Compaction(Vfs& vfs, int64_t interval_ns) : vfs_(vfs), step_ns_(interval_ns / int64_t{kSteps}) {}
+
+  Stage stage() const { return stage_; }
+  // [any thread] False while a reused file would carry old records past the wiping.
+  bool allows_reuse() const { return stage_ < Stage::releasing; }
+
+  // Selects the steps whose time has come, and returns false if there is none. `now_ns` is wall-clock time.
+  Result<bool> select_steps(int64_t now_ns);
+  void select_all_steps() { selected_.set(); }
+
+  void begin_rewriting(const State& state);
+  bool is_due(const Segment& segment) const { return due_.contains(segment.id); }
+  // Returns the next segment to rewrite, or null. Segments that `can_copy` refuses wait for the next step.
+  std::shared_ptr<Segment> next_segment(const State& state, int64_t now_ns,
+                                        const std::function<bool(const Segment&)>& can_copy = {});
+  // The copy of the segment has failed. The next step tries again.
+  void postpone(const Segment& segment) { due_.erase(segment.id); }
+
+  void begin_releasing(const State& state, int64_t now_ns);
+  bool needs_checkpoint(const State& state, int64_t now_ns) const;
+
+  // [turn lock] `active` is the segment that was last begun on the disk.
+  void begin_wiping(const State& state, const Segment& active);
+  // [turn lock] Wipes one file. Returns false if none is left.
+  Result<bool> wipe_next();
+
+  void finish();
+  // After finish(): true if a selected segment still has deleted messages.
+  bool is_overdue() const { return !unfinished_.empty(); }
+
+ private:
+  static constexpr size_t kSteps = 64;
+  Result<void> load(int64_t now_ns);
+  void save();
+
+  Vfs& vfs_;
+  const int64_t step_ns_;
+  std::atomic<Stage> stage_{Stage::idle};
+  bool is_loaded_ = false;
+  uint64_t step_ = 0;       // the last selected step
+  int64_t step_at_ns_ = 0;  // the wall-clock time of that step
+  std::bitset<kSteps> selected_;
+  std::set<uint64_t> unfinished_;  // selected segments whose files are still in use
+  std::set<uint64_t> due_;         // those of them that this step still has to rewrite
+  std::set<uint64_t> released_;
+  std::vector<std::shared_ptr<Segment>> uncut_;
+  uint64_t cut_below_ =
+      0;  // segments with a lower id have nothing after their records, or are in `uncut_`
+};
+
+}  // namespace pipit::js::store
