@@ -21,10 +21,9 @@ monitor_cold = []
 tokens_cold = []
 checks_nkeys = has_part['tokens'] and sodium.found()
 checks_tokens = has_part['tokens'] and (sodium.found() or tls_found)
-foreach folder : ['buffers', 'buffers/memory', 'threads', 'files', 'crypto', 'https', 'accounts', 'accounts/tokens',
+foreach folder : ['buffers', 'buffers/memory', 'threads', 'files', 'crypto', 'address', 'accounts', 'accounts/tokens',
                   'config', 'dial', 'broker', 'auth', 'auth/bans', 'ingress', 'client/js_api', 'client',
-                  'client/remote', 'client/object_store', 'client/service', 'jetstream_host', 'jetstream_host/import',
-                  'nats', 'monitor', 'monitor/system', 'parts', 'c_api']
+                  'client/remote', 'client/object_store', 'client/service', 'nats', 'parts', 'c_api']
   subdir(folder)
 endforeach
 

@@ -1,5 +1,5 @@
 // Rewinds the stored consumers of work queues and interest streams to the messages that a repair has restored
-// (store/restored_ranges.h). Such a stream would otherwise delete the messages that its consumers passed while they were missing.
+// (restored_ranges.h). Such a stream would otherwise delete the messages that its consumers passed while they were missing.
 #pragma once
 #include "jetstream/config/internal_streams.h"
 #include "jetstream/store/vfs.h"

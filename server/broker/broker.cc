@@ -8,13 +8,13 @@
 #include "pipit/result.h"
 #include "pipit_config.h"
 #include "protocol/jetstream/api_level.h"
+#include "server/address/host_port.h"
 #include "server/broker/domain_prefix.h"
 #include "server/broker/operator_service.h"
 #include "server/broker/reactor.h"
 #include "server/config/config_memory.h"
 #include "server/config/reload_check.h"
 #include "server/crypto/identity.h"
-#include "server/https/host_port.h"
 #include "transport/loop.h"
 
 namespace pipit {

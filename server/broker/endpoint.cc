@@ -4,13 +4,13 @@
 
 #include "protocol/quote.h"
 #include "protocol/subject_bytes.h"
+#include "server/address/host_port.h"
 #include "server/broker/broker.h"
 #include "server/broker/front_subjects.h"
 #include "server/broker/link_id.h"
 #include "server/broker/publishing.h"
 #include "server/broker/reactor.h"
 #include "server/broker/reserved_names.h"
-#include "server/https/host_port.h"
 
 namespace pipit {
 namespace {

@@ -13,6 +13,7 @@
 #include "protocol/subject.h"
 #include "server/accounts/account.h"
 #include "server/accounts/mapping.h"
+#include "server/address/host_port.h"
 #include "server/config/config_fronts.h"
 #include "server/config/config_listeners.h"
 #include "server/config/config_reader.h"
@@ -21,7 +22,6 @@
 #include "server/config/leaf_url.h"
 #include "server/config/version.h"
 #include "server/crypto/nkey.h"
-#include "server/https/host_port.h"
 
 namespace pipit {
 namespace {

@@ -14,13 +14,13 @@
 #include "pipit/options.h"
 #include "protocol/ascii.h"
 #include "protocol/quote.h"
+#include "server/address/host_port.h"
 #include "server/config/config.h"
 #include "server/config/config_mqtt_login.h"
 #include "server/config/config_origins.h"
 #include "server/config/config_reader.h"
 #include "server/config/config_tls.h"
 #include "server/config/config_value.h"
-#include "server/https/host_port.h"
 #include "transport/platform/unix_socket_file.h"
 
 namespace pipit {

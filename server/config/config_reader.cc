@@ -5,8 +5,8 @@
 #include <utility>
 
 #include "protocol/ascii.h"
+#include "server/address/host_port.h"
 #include "server/config/repeated_keys.h"
-#include "server/https/host_port.h"
 #include "transport/shown_path.h"
 
 namespace pipit {

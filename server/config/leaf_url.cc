@@ -4,7 +4,7 @@
 #include <utility>
 
 #include "protocol/ascii.h"
-#include "server/https/host_port.h"
+#include "server/address/host_port.h"
 
 namespace pipit {
 namespace {

@@ -3,8 +3,8 @@
 #include <algorithm>
 #include <chrono>
 
-#include "server/https/host_port.h"
-#include "server/https/name_lookup.h"
+#include "server/address/host_port.h"
+#include "server/address/name_lookup.h"
 #include "transport/platform/address.h"
 
 namespace pipit {

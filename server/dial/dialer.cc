@@ -8,10 +8,10 @@
 
 #include "protocol/ascii.h"
 #include "protocol/base64.h"
+#include "server/address/host_port.h"
 #include "server/config/config_tls.h"
 #include "server/crypto/identity.h"
-#include "server/https/host_port.h"
-#include "server/https/secure_socket.h"
+#include "server/dial/secure_socket.h"
 #include "transport/http/response_parser.h"
 #include "transport/platform/socket.h"
 #include "transport/tcp_stream.h"

@@ -8,7 +8,7 @@
 #include "pipit/leafnodes.h"
 #include "protocol/leaf/leaf_hello.h"
 #include "server/config/leaf_url.h"
-#include "server/https/failed_addresses.h"
+#include "server/dial/failed_addresses.h"
 #include "transport/byte_stream.h"
 #include "transport/loop.h"
 #include "transport/platform/wake.h"

@@ -1,1 +1,1 @@
-core_cold += files('dialer.cc', 'key_login.cc')
+core_cold += files('dialer.cc', 'failed_addresses.cc', 'key_login.cc', 'secure_socket.cc', 'timed_socket.cc')

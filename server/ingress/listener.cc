@@ -7,9 +7,9 @@
 #include <vector>
 
 #include "server/accounts/abuse_address.h"
+#include "server/address/host_port.h"
 #include "server/buffers/budget/limit_sizes.h"
 #include "server/config/config_origins.h"
-#include "server/https/host_port.h"
 #include "transport/platform/error.h"
 
 namespace pipit {

@@ -6,7 +6,7 @@
 
 #include "pipit/server.h"
 #include "pipit_config.h"
-#include "server/jetstream_host/setup/configured_streams.h"
+#include "server/parts/jetstream/setup/configured_streams.h"
 #include "server/server_part.h"
 
 namespace pipit {

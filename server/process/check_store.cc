@@ -11,7 +11,7 @@
 #include "jetstream/storage.h"
 #include "jetstream/store/disk/disk_vfs.h"
 #include "jetstream/store/repair/check.h"
-#include "server/jetstream_host/setup/store_folder.h"
+#include "server/parts/jetstream/setup/store_folder.h"
 
 namespace pipit {
 namespace {

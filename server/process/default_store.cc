@@ -7,8 +7,8 @@
 
 #include "jetstream/store/disk/disk_vfs.h"
 #include "server/files/file_path.h"
-#include "server/jetstream_host/import/nats_store.h"
-#include "server/jetstream_host/setup/store_folder.h"
+#include "server/parts/jetstream/import/nats_store.h"
+#include "server/parts/jetstream/setup/store_folder.h"
 #include "transport/platform/file.h"
 #include "transport/platform/process.h"
 

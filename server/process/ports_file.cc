@@ -4,7 +4,7 @@
 #include <vector>
 
 #include "protocol/json_writer.h"
-#include "server/https/host_port.h"
+#include "server/address/host_port.h"
 #include "transport/platform/address.h"
 #include "transport/platform/file.h"
 #include "transport/platform/process.h"

@@ -26,7 +26,8 @@ def joined(literals: str) -> str:
 
 def metrics() -> Iterator[list[str]]:
     """Those that have a help text of their own."""
-    for path in (ROOT / name for name in project_files(ROOT, "server/monitor/", ".cc")):
+    folders = ("server/parts/monitor/", "server/parts/jetstream/reports/")
+    for path in (ROOT / name for folder in folders for name in project_files(ROOT, folder, ".cc")):
         source, prefix = path.read_text(), ""
         if "MetricWriter& out" not in source:
             continue

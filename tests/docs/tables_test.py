@@ -59,9 +59,9 @@ def metrics_are_those_of_a_server():
 
 
 def reasons_of_health_are_listed():
-    kinds = re.findall(r"^    (\w+),", source("server/monitor/health_reasons.h", "enum class Kind", "};"), re.MULTILINE)
-    labels = re.findall(r'"(\w+)"', source("server/monitor/health_reasons.cc", "kKindNames", ";"))
-    first_mild = kinds.index(re.search(r"is_trouble.*< Kind::(\w+)", source("server/monitor/health_reasons.h"))[1])
+    kinds = re.findall(r"^    (\w+),", source("server/parts/monitor/health_reasons.h", "enum class Kind", "};"), re.MULTILINE)
+    labels = re.findall(r'"(\w+)"', source("server/parts/monitor/health_reasons.cc", "kKindNames", ";"))
+    first_mild = kinds.index(re.search(r"is_trouble.*< Kind::(\w+)", source("server/parts/monitor/health_reasons.h"))[1])
     equal(len(kinds), len(labels))
     [table] = rows("METRICS", "kind")
     same({(row[0].strip("`"), level) for row in table for level in row[1].split(", ")},
@@ -78,7 +78,7 @@ def settings_are_listed():
     fields = [source("jetstream/config/stream_config_json.cc", "kConfigFields[]", "\n};"),
               source("jetstream/config/stream_config_json.cc", "kSourceFields[]", "\n};"),
               source("jetstream/config/consumer_config_json.cc", "kConsumerFields[]", "\n};"),
-              source("server/jetstream_host/setup/declared_streams.cc", "kBucketFields[]", "\n};")]
+              source("server/parts/jetstream/setup/declared_streams.cc", "kBucketFields[]", "\n};")]
     for table, text in zip(rows("STREAMS", "setting"), fields, strict=True):
         same(names(table), set(re.findall(r'^    \{"(\w+)",', text, re.MULTILINE)), "STREAMS")
 

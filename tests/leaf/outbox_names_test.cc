@@ -1,5 +1,5 @@
 // Each start of an outbox has its own name, a message keeps its name, and the record of names is bounded.
-#include "server/jetstream_host/setup/outbox_names.h"
+#include "server/parts/jetstream/setup/outbox_names.h"
 
 #include <doctest/doctest.h>
 

@@ -16,9 +16,9 @@
 #include "server/broker/incidents.h"
 #include "server/broker/stats.h"
 #include "server/files/process_usage.h"
-#include "server/monitor/forecast.h"
-#include "server/monitor/recent_events.h"
-#include "server/monitor/recent_samples.h"
+#include "server/parts/monitor/forecast.h"
+#include "server/parts/monitor/recent_events.h"
+#include "server/parts/monitor/recent_samples.h"
 #include "tests/support/temp_dir.h"
 
 namespace pipit {

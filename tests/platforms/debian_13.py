@@ -121,5 +121,5 @@ def compiles_without_warnings(name: str) -> None:
     run(*inside(f"""sudo env DEBIAN_FRONTEND=noninteractive apt-get install -qqy --no-install-recommends g++ libc++-dev libc++abi-dev
                     rm -rf {folder}
                     CXX='{COMPILERS[name]}' meson setup {folder} {" ".join(UNITY)} -Dtests=false -Dwerror=true
-                    ninja -C {folder} server/monitor/live_page_data.h
+                    ninja -C {folder} server/parts/monitor/live_page_data.h
                     python3 tests/platforms/syntax.py {folder}"""))

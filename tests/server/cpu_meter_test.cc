@@ -1,5 +1,5 @@
 // Proves that monitoring tells how busy the server is now, not what it was on average since its start.
-#include "server/monitor/cpu_meter.h"
+#include "server/parts/monitor/cpu_meter.h"
 
 #include <doctest/doctest.h>
 

@@ -1,5 +1,5 @@
 // Proves that messages put together as one come out as they went in, oldest last.
-#include "server/jetstream_host/message_run.h"
+#include "server/parts/jetstream/message_run.h"
 
 #include <string>
 #include <string_view>

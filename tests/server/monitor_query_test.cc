@@ -1,6 +1,6 @@
 // Proves that the parameters of a monitoring request are read, and refused, as nats-server 2.14
 // does: the texts below are its own.
-#include "server/monitor/monitor_query.h"
+#include "server/parts/monitor/monitor_query.h"
 
 #include <doctest/doctest.h>
 

@@ -1,5 +1,5 @@
 // A start of JetStream that takes long says how far it is, and is silent once it has ended.
-#include "server/jetstream_host/setup/start_watch.h"
+#include "server/parts/jetstream/setup/start_watch.h"
 
 #include <doctest/doctest.h>
 

@@ -14,7 +14,7 @@
 
 #include "jetstream/jetstream.h"
 #include "server/client/client_link.h"
-#include "server/jetstream_host/setup/jetstream_setup.h"
+#include "server/parts/jetstream/setup/jetstream_setup.h"
 #include "tests/server/small_broker.h"
 #include "transport/loop.h"
 

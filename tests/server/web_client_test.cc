@@ -12,7 +12,7 @@
 #include <string_view>
 #include <vector>
 
-#include "server/https/timed_socket.h"
+#include "server/dial/timed_socket.h"
 #include "server/parts/tokens/https/web_address.h"
 
 namespace web_client_test {

@@ -23,7 +23,7 @@ NO_NOUN = {"utils", "util", "common", "helpers", "helper", "misc"}
 VOCABULARY = "server/include/pipit/"
 VOCABULARY_HEADERS = {VOCABULARY + name + ".h" for name in ("export", "result", "payload", "message", "options")}
 FOR_ALL_FLOORS = {"protocol/to_size.h"}
-GENERATED = {"pipit_config.h", "server/monitor/live_page_data.h"}
+GENERATED = {"pipit_config.h", "server/parts/monitor/live_page_data.h"}
 THIRD_PARTY = re.compile(
     r"(uv|simdjson|xxhash|lz4|snappy-c|zlib|crypt|sodium|sha1|sha2)\.h$|(uv|wslay|mbedtls|psa|openssl|doctest|benchmark|nats)/")
 # Headers of the C standard library that a header for C needs.
@@ -83,11 +83,9 @@ FLOORS = (
 # For a folder, the rows of its subfolders, the highest first. "." stands for the files directly in the folder.
 # A subfolder may include only itself and the rows below it, so the subfolders of one row do not include each other.
 ROWS = {
-    "server/": ("pch", "process c_api", "parts", ".", "monitor", "nats", "jetstream_host", "client", "ingress",
-                "auth", "broker dial", "config", "accounts https", "buffers threads crypto files", "router",
-                "include"),
+    "server/": ("pch", "process c_api", "parts", ".", "nats", "client", "ingress", "auth", "broker dial", "config",
+                "accounts address", "buffers threads crypto files", "router", "include"),
     "server/client/": ("object_store service", "key_value streams remote", ".", "js_api"),
-    "server/monitor/": ("system streams", "."),
     "transport/": ("websocket tls", "http", ".", "platform"),
     "jetstream/": (".", "api", "follow transfer", "stream", "consumer schedule", "read", "formats setup",
                    "config runtime", "archive store"),
@@ -97,8 +95,7 @@ ROWS = {
 # Each folder of PARTS_FOLDER is an optional part (pipit/parts.h). The rest of the library is the core, except for the folders
 # in OTHER_FOLDERS, of which the first that matches decides.
 PARTS_FOLDER = "server/parts/"
-OTHER_FOLDERS = {"jetstream/": "jetstream", "server/jetstream_host/": "jetstream", "server/monitor/streams/": "jetstream",
-                 "server/monitor/": "monitor"}
+OTHER_FOLDERS = {"jetstream/": "jetstream"}
 BRINGS = {"mqtt": ("jetstream",), "history": ("jetstream",), "outbox": ("leaf", "jetstream"),
           "fronts": ("leaf", "history", "presence", "jetstream")}
 # These may include every part. The commands of the binary among them are compiled only with their parts.
@@ -110,9 +107,9 @@ ABOVE_PARTS = ("server/parts/built_parts.", "server/process/backup_file.", "serv
 BETWEEN_PARTS = ("jetstream/runtime/host.h", "server/parts/history/history.h")
 # Other includes between parts, each with the reason why every build still links.
 ACROSS_PARTS = (
-    ("server/monitor/streams/", "server/monitor/"),  # compiled only with both parts
+    ("server/parts/jetstream/reports/", "server/parts/monitor/"),  # compiled only with both parts
     ("server/parts/leaf/compressed_stream.h", "jetstream/archive/s2_stream.h"),  # the same
-    ("server/parts/tokens/claims_service.cc", "server/jetstream_host/js_host.h"),  # compiled for either part
+    ("server/parts/tokens/claims_service.cc", "server/parts/jetstream/js_host.h"),  # compiled for either part
 )
 
 

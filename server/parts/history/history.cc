@@ -17,13 +17,13 @@
 #include "server/broker/reactor.h"
 #include "server/buffers/memory/estimates.h"
 #include "server/buffers/memory/ledger.h"
-#include "server/jetstream_host/setup/configured_streams.h"
 #include "server/parts/history/history_feed.h"
 #include "server/parts/history/history_message.h"
 #include "server/parts/history/history_source.h"
 #include "server/parts/history/latest_passes.h"
 #include "server/parts/history/older_messages.h"
 #include "server/parts/history/stream_choice.h"
+#include "server/parts/jetstream/setup/configured_streams.h"
 
 namespace pipit::history {
 namespace {

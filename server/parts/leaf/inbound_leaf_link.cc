@@ -5,6 +5,7 @@
 #include "pipit_config.h"
 #include "protocol/quote.h"
 #include "protocol/writer.h"
+#include "server/address/host_port.h"
 #include "server/broker/broker.h"
 #include "server/broker/domain_prefix.h"
 #include "server/broker/link_id.h"
@@ -12,7 +13,6 @@
 #include "server/config/leaf_compression.h"
 #include "server/config/version.h"
 #include "server/crypto/identity.h"
-#include "server/https/host_port.h"
 
 namespace pipit {
 

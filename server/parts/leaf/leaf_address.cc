@@ -1,6 +1,6 @@
 #include "server/parts/leaf/leaf_address.h"
 
-#include "server/https/host_port.h"
+#include "server/address/host_port.h"
 #include "transport/platform/address.h"
 
 namespace pipit {

@@ -4,15 +4,15 @@
 #include <optional>
 #include <utility>
 
-#include "server/https/host_port.h"
-#include "server/monitor/hang_watch.h"
-#include "server/monitor/health.h"
-#include "server/monitor/monitor_http.h"
-#include "server/monitor/overview.h"
-#include "server/monitor/page_access.h"
-#include "server/monitor/standby_port.h"
-#include "server/monitor/status_sources.h"
-#include "server/monitor/system/system_account.h"
+#include "server/address/host_port.h"
+#include "server/parts/monitor/hang_watch.h"
+#include "server/parts/monitor/health.h"
+#include "server/parts/monitor/monitor_http.h"
+#include "server/parts/monitor/overview.h"
+#include "server/parts/monitor/page_access.h"
+#include "server/parts/monitor/standby_port.h"
+#include "server/parts/monitor/status_sources.h"
+#include "server/parts/monitor/system/system_account.h"
 #include "server/server_part.h"
 
 namespace pipit {

@@ -11,7 +11,7 @@
 #include "protocol/mqtt/queue_name.h"
 #include "protocol/quote.h"
 #include "server/config/config_listeners.h"
-#include "server/jetstream_host/setup/jetstream_accounts.h"
+#include "server/parts/jetstream/setup/jetstream_accounts.h"
 #include "server/parts/mqtt/mqtt_connection.h"
 #include "server/parts/mqtt/service.h"
 #include "server/server_part.h"

@@ -13,7 +13,7 @@
 #include "server/broker/broker.h"
 #include "server/broker/reactor.h"
 #include "server/client/js_api/js_api_client.h"
-#include "server/jetstream_host/setup/jetstream_setup.h"
+#include "server/parts/jetstream/setup/jetstream_setup.h"
 #include "server/parts/mqtt/records.h"
 #if PIPIT_JETSTREAM
 #include "jetstream/config/consumer_config_check.h"
@@ -23,7 +23,7 @@
 #include "jetstream/jetstream.h"
 #include "jetstream/stream/storage_limits.h"
 #include "jetstream/stream/stream.h"
-#include "server/jetstream_host/js_host.h"
+#include "server/parts/jetstream/js_host.h"
 #endif
 
 namespace pipit::mqtt {

@@ -23,8 +23,8 @@
 #include "server/client/jetstream_calls.h"
 #include "server/client/js_api/stream_records.h"
 #include "server/crypto/identity.h"
-#include "server/jetstream_host/setup/outbox_names.h"
-#include "server/jetstream_host/setup/outbox_stream.h"
+#include "server/parts/jetstream/setup/outbox_names.h"
+#include "server/parts/jetstream/setup/outbox_stream.h"
 #include "server/parts/outbox/hub_lookup.h"
 
 namespace pipit {

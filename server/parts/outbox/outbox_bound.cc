@@ -6,7 +6,7 @@
 #include "server/broker/broker.h"
 #include "server/broker/reactor.h"
 #include "server/client/js_api/stream_records.h"
-#include "server/jetstream_host/setup/outbox_stream.h"
+#include "server/parts/jetstream/setup/outbox_stream.h"
 #include "server/parts/outbox/outbox.h"
 
 namespace pipit {

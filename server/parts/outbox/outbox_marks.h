@@ -28,7 +28,7 @@
 #include <unordered_set>
 #include <utility>
 
-#include "server/jetstream_host/setup/outbox_names.h"
+#include "server/parts/jetstream/setup/outbox_names.h"
 #include "server/parts/outbox/outbox_message.h"
 
 namespace pipit {

@@ -4,7 +4,7 @@
 #include <string_view>
 
 #include "protocol/quote.h"
-#include "server/jetstream_host/setup/outbox_stream.h"
+#include "server/parts/jetstream/setup/outbox_stream.h"
 #include "server/parts/outbox/outbox.h"
 #include "server/server_part.h"
 

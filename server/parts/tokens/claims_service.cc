@@ -10,7 +10,7 @@
 #include "server/broker/broker.h"
 #include "server/broker/link_id.h"
 #include "server/broker/reactor.h"
-#include "server/jetstream_host/js_host.h"
+#include "server/parts/jetstream/js_host.h"
 #include "server/parts/tokens/jwt/operator_mode.h"
 
 namespace pipit {

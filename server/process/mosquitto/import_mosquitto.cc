@@ -8,10 +8,10 @@
 #include <system_error>
 #include <utility>
 
+#include "server/address/host_port.h"
 #include "server/config/config.h"
 #include "server/config/config_mqtt_login.h"
 #include "server/files/file_path.h"
-#include "server/https/host_port.h"
 #include "server/parts/built_parts.h"
 #include "server/process/mosquitto/imported_logins.h"
 #include "transport/platform/address.h"

@@ -6,7 +6,7 @@
 #include <cstdlib>
 #include <cstring>
 
-#include "server/https/host_port.h"
+#include "server/address/host_port.h"
 #include "server/process/platform/syslog.h"
 #include "transport/platform/clock.h"
 #include "transport/platform/posix_socket.h"

@@ -12,8 +12,8 @@
 #include "protocol/json_writer.h"
 #include "server/client/js_api/js_api_client.h"
 #include "server/client/js_api/stream_records.h"
-#include "server/jetstream_host/setup/stream_requests.h"
 #include "server/parts/history/copy_config.h"
+#include "server/parts/jetstream/setup/stream_requests.h"
 
 namespace pipit::fronts {
 namespace {

@@ -9,11 +9,11 @@
 #include "protocol/quote.h"
 #include "server/broker/broker.h"
 #include "server/broker/reactor.h"
-#include "server/jetstream_host/setup/configured_streams.h"
 #include "server/parts/fronts/front.h"
 #include "server/parts/fronts/fronts.h"
 #include "server/parts/fronts/history/copy_store.h"
 #include "server/parts/fronts/history/stream_copy.h"
+#include "server/parts/jetstream/setup/configured_streams.h"
 
 namespace pipit::fronts {
 namespace {

@@ -3,7 +3,7 @@
 #include "pipit_config.h"
 #include "server/broker/broker.h"
 #include "server/broker/reactor.h"
-#include "server/jetstream_host/setup/jetstream_accounts.h"
+#include "server/parts/jetstream/setup/jetstream_accounts.h"
 #include "server/parts/mqtt/service.h"
 #include "server/parts/mqtt/sessions/storage_move.h"
 #include "transport/loop.h"

@@ -5,7 +5,7 @@
 #include <utility>
 
 #include "protocol/quote.h"
-#include "server/https/host_port.h"
+#include "server/address/host_port.h"
 #include "transport/http/head.h"
 #include "transport/shown_path.h"
 

@@ -5,7 +5,7 @@
 #include <string_view>
 #include <utility>
 
-#include "server/https/secure_socket.h"
+#include "server/dial/secure_socket.h"
 #include "transport/http/response_parser.h"
 #include "transport/tls/tls_session.h"
 

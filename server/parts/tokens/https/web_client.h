@@ -14,7 +14,7 @@
 
 #include "pipit/result.h"
 #include "pipit/tls.h"
-#include "server/https/secure_socket.h"
+#include "server/dial/secure_socket.h"
 #include "server/parts/tokens/https/web_address.h"
 #include "transport/platform/wake.h"
 #include "transport/tls/tls_context.h"

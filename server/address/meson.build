@@ -1,0 +1,1 @@
+core_cold += files('host_port.cc', 'name_lookup.cc')
