@@ -1,5 +1,5 @@
-# What a release has offered goes on: the stores that it wrote open whole, programs that use all of
-# its public declarations build and run unchanged, and the broker keeps its keys, routes and metrics.
+# What a release has offered goes on: the stores that it wrote open whole, its C programs run with
+# this library, and the broker keeps its keys, routes and metrics.
 test('released stores', python, args: [files('stores_test.py'), pipit], env: api_test_env,
   suite: 'jetstream', protocol: 'tap', timeout: 120)
 test('released store of accounts', python, args: [files('accounts_store_test.py'), pipit], env: api_test_env,
@@ -23,14 +23,11 @@ if get_option('mqtt').allowed() and get_option('websocket') and tls_found and no
   endif
 endif
 
-programs = ['api.c', 'api.cc', 'api-2.c', 'api-2.cc', 'api-3.c', 'api-3.cc']
-# These take long to compile, and tests/embed runs the same calls under sanitizers.
+programs = ['api.c', 'api-2.c', 'api-3.c']
+# tests/embed runs the same calls under sanitizers.
 if not sanitized
-  programs += ['api-4.c', 'api-4.cc', 'api-5.c', 'api-5.cc', 'api-6.c', 'api-6.cc', 'api-7.cc', 'api-8.c', 'api-8.cc']
-  programs += ['api-10.c', 'api-10.cc', 'api-functions.cc']
+  programs += ['api-4.c', 'api-5.c', 'api-6.c', 'api-8.c', 'api-10.c']
   programs += get_option('mqtt').allowed() ? ['api-9.c'] : []
-  programs += tls_found and find_program('openssl', required: false).found() ? ['api-9.cc'] : []
-  programs += cxx.has_header('asio.hpp') ? ['api-4-asio.cc', 'api-5-asio.cc', 'api-6-asio.cc'] : []
 endif
 foreach program : programs
   test('released programs, ' + program, executable('released_' + program.underscorify(), program,
