@@ -421,13 +421,13 @@ int pipit_ack(pipit_client* handle, const pipit_msg* msg, int verdict, int64_t d
   JetStream streams(*client->client);
   const MessageView message = view_of(*msg);
   switch (verdict) {
-    case PIPIT_DONE:
+    case PIPIT_ACK:
       return answer(err, __func__, streams.ack(message));
-    case PIPIT_AGAIN:
+    case PIPIT_NAK:
       return answer(err, __func__, streams.nak(message, std::chrono::nanoseconds(delay_ns)));
     case PIPIT_IN_PROGRESS:
       return answer(err, __func__, streams.in_progress(message));
-    case PIPIT_GIVE_UP:
+    case PIPIT_TERM:
       return answer(err, __func__, streams.term(message));
     default:
       return invalid(err, __func__, "invalid value for `verdict`");

@@ -3,8 +3,8 @@
     doxygen_filter.py HEADER
 
 The first comment describes the file, and keeps its layout. A comment on its own lines describes the declaration after it, and
-one at the end of a line the declaration before it. A comment that begins with "Alias of" or "Internal:" also puts its
-declaration on the reference's list of such names. The alias macros of pipit.h need no comment.
+one at the end of a line the declaration before it. A comment that begins with "Internal:" also puts its
+declaration on the reference's list of such names.
 """
 import re
 import sys
@@ -13,8 +13,7 @@ from pathlib import Path
 COMMENT = re.compile(r'"(?:\\.|[^"\\\n])*"|(?P<lines>//[^\n]*(?:\n *//[^\n]*)*)|/\*(?P<block>(?s:.*?))\*/')
 ASIO_ALIAS = re.compile(r"namespace asio = .*")  # Doxygen takes it for a recursion
 NOT_FOR_READERS = re.compile(r" *(?:--|NOLINT|clang-format|namespace)")
-ALIAS_MACRO = re.compile(r"(?m)^#define pipit_\w+ (pipit_\w+)$")
-LISTS = {"Alias of": 'aliases "Alias" "Aliases"', "Internal:": 'internals "Not for use" "Internal names"'}
+INTERNAL = '@xrefitem internals "Not for use" "Internal names" '
 
 
 def escaped(text: str) -> str:
@@ -23,8 +22,7 @@ def escaped(text: str) -> str:
 
 
 def described(text: str) -> str:
-    listed = "".join(f"@xrefitem {item} " for start, item in LISTS.items() if text.lstrip().startswith(start))
-    return listed + escaped(text)
+    return (INTERNAL if text.lstrip().startswith("Internal:") else "") + escaped(text)
 
 
 def marked(found: re.Match[str]) -> str:
@@ -49,5 +47,4 @@ def marked(found: re.Match[str]) -> str:
 
 if __name__ == "__main__":
     header = ASIO_ALIAS.sub("", Path(sys.argv[1]).read_text(encoding="utf-8"))
-    header = ALIAS_MACRO.sub(r"\g<0> /* Alias of \1(). */", header)
     sys.stdout.write(COMMENT.sub(marked, header))

@@ -95,7 +95,7 @@ class Sweep {
       if (steps_left_ == 0) cancel_after(step * step * step / 8 + below(step + 1));
       run_until([&] { return result_.has_value(); });
       pass_marker();
-      wait<StreamInfo>([&](auto then) { return js.stream_info("JOBS", then); }).value();
+      wait<StreamInfo>([&](auto then) { return js.stream("JOBS", then); }).value();
       pass_marker();
       is_after_end_ = false;
       if (!result_->ok()) {
@@ -226,7 +226,7 @@ TEST_CASE("cancelled at each step: transfers of objects") {
   };
   const auto expect_messages = [&](uint64_t count) {
     sweep.run_until([&] {
-      return sweep.wait<StreamInfo>([&](auto then) { return js.stream_info("OBJ_files", then); })
+      return sweep.wait<StreamInfo>([&](auto then) { return js.stream("OBJ_files", then); })
                  ->messages == count;
     });
   };
@@ -368,7 +368,7 @@ TEST_CASE("cancelled at each step: jobs return at once, and do not count as deli
         sweep.run_until([&] {
           return sweep
                      .wait<ConsumerInfo>(
-                         [&](auto then) { return js.consumer_info("JOBS", worker, then); })
+                         [&](auto then) { return js.consumer("JOBS", worker, then); })
                      ->ack_pending == 3;
         });
       });

@@ -129,7 +129,7 @@ typedef struct {
 
 static void acknowledge(void* ctx, const pipit_msg* job) {
   Worker* worker = ctx;
-  OK(pipit_ack(worker->client, job, PIPIT_DONE, 0, &err));
+  OK(pipit_ack(worker->client, job, PIPIT_ACK, 0, &err));
   block(&worker->gate);
 }
 static void note_end(void* worker, const pipit_error* error) {

@@ -50,7 +50,7 @@ static void on_end(void* ctx, const pipit_error* why) {
 static void on_message(void* ctx, const pipit_msg* msg) {
   probe* p = ctx;
   pipit_error err;
-  OK(pipit_ack(p->client, msg, PIPIT_DONE, 0, &err));
+  OK(pipit_ack(p->client, msg, PIPIT_ACK, 0, &err));
   add(&p->calls);
 }
 static void on_ack(void* ctx, int code, const pipit_pub_ack* ack) {
@@ -123,7 +123,7 @@ static void streams(pipit_client* client) {
   OK(pipit_delivery_of(pipit_kept_msg(got[1]), &place, &err));
   CHECK(place.stream_seq == 2 && place.attempt == 1 && same(place.consumer, "worker"));
   OK(pipit_ack_wait(client, pipit_kept_msg(got[0]), kLongMs, &err));
-  OK(pipit_ack(client, pipit_kept_msg(got[1]), PIPIT_AGAIN, 0, &err));
+  OK(pipit_ack(client, pipit_kept_msg(got[1]), PIPIT_NAK, 0, &err));
   for (size_t i = 0; i < count; ++i) pipit_kept_free(got[i]);
 
   pipit_sub* sub = NULL;
@@ -253,7 +253,7 @@ static void wrong_use(pipit_client* client) {
   CHECK(pipit_sub_drain(NULL, 1, &err) == PIPIT_INVALID_ARGUMENT);
   CHECK(p.released == 4);
   pipit_msg msg = {0};
-  CHECK(pipit_ack(client, &msg, PIPIT_DONE, 0, &err) == PIPIT_INVALID_ARGUMENT);
+  CHECK(pipit_ack(client, &msg, PIPIT_ACK, 0, &err) == PIPIT_INVALID_ARGUMENT);
   pipit_kv_close(NULL);
   pipit_entry_free(NULL);
 }
@@ -623,7 +623,7 @@ static void dead_letters(pipit_client* client) {
   CHECK(pipit_dead_letter_of(&msg, &letter, &err) == PIPIT_INVALID_ARGUMENT);
   OK(pipit_stream_publish(client, &msg, NULL, kLongMs, NULL, &err));
   OK(pipit_consumer_fetch(client, queue, name, 1, kLongMs, &job, &count, &err));
-  OK(pipit_ack(client, pipit_kept_msg(job), PIPIT_AGAIN, 0, &err));
+  OK(pipit_ack(client, pipit_kept_msg(job), PIPIT_NAK, 0, &err));
   pipit_kept_free(job);
   /* A reader of the receiver gets the letter once it is stored. */
   pipit_consumer_config reader = {0};

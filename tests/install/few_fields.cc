@@ -1,24 +1,11 @@
-// Sets few fields of each public structure, as programs do, and uses names that people who know NATS expect. It has
-// to compile without a warning under -Wall -Wextra, also if a later release has added fields.
+// Sets few fields of each public structure, as programs do. It has to compile without a warning under
+// -Wall -Wextra, also if a later release has added fields.
 #include <pipit/client.h>
 #include <pipit/jetstream.h>
 #include <pipit/key_value.h>
 #include <pipit/server.h>
 
 #include <cstddef>
-
-static_assert(pipit::Errc::would_block == pipit::Errc::slow_consumer);
-static_assert(pipit::DeliverFrom::new_only == pipit::DeliverFrom::now);
-static_assert(pipit::DeliverFrom::start_sequence == pipit::DeliverFrom::sequence);
-static_assert(pipit::DeliverFrom::start_time == pipit::DeliverFrom::time);
-static_assert(pipit::AckPolicy::explicit_ack == pipit::AckPolicy::each);
-static_assert(pipit::AckPolicy::ack_all == pipit::AckPolicy::all_before);
-
-[[maybe_unused]] static bool looks_up(pipit::JetStream& js, pipit::Subscription& subscription) {
-  subscription.auto_unsubscribe(3);
-  return js.stream_info("NEWS") && js.consumer_info("NEWS", "worker") &&
-         js.get_message("NEWS", 1).error().err_code() == 0;
-}
 
 int main() {
   const pipit::ClientOptions client{.name = "program"};

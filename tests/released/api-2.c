@@ -25,7 +25,7 @@ _Static_assert(PIPIT_DELIVER_ALL == 0 && PIPIT_DELIVER_LAST == 1 && PIPIT_DELIVE
                "enum pipit_deliver");
 _Static_assert(PIPIT_ACK_EACH == 0 && PIPIT_ACK_NONE == 1 && PIPIT_ACK_ALL_BEFORE == 2,
                "enum pipit_ack_policy");
-_Static_assert(PIPIT_DONE == 0 && PIPIT_AGAIN == 1 && PIPIT_IN_PROGRESS == 2 && PIPIT_GIVE_UP == 3,
+_Static_assert(PIPIT_ACK == 0 && PIPIT_NAK == 1 && PIPIT_IN_PROGRESS == 2 && PIPIT_TERM == 3,
                "enum pipit_verdict");
 _Static_assert(PIPIT_PUT == 0 && PIPIT_ERASE == 1 && PIPIT_PURGE == 2, "enum pipit_operation");
 _Static_assert(sizeof(enum pipit_retention) + sizeof(enum pipit_storage) +
@@ -89,7 +89,7 @@ static void on_consumer(void* ctx, const pipit_consumer_info* consumer) {
 static void on_msg(void* ctx, const pipit_msg* msg) {
   struct seen* seen = ctx;
   note(seen, msg->payload);
-  check(pipit_ack(seen->client, msg, PIPIT_DONE, 0, NULL) == 0, "pipit_ack", __LINE__);
+  check(pipit_ack(seen->client, msg, PIPIT_ACK, 0, NULL) == 0, "pipit_ack", __LINE__);
 }
 static void on_end(void* ctx, const pipit_error* why) {
   if (why->code == PIPIT_NOT_FOUND) atomic_fetch_add(&((struct seen*)ctx)->ended, 1);
@@ -242,8 +242,8 @@ static void consumers(pipit_client* client) {
   WORKS(pipit_consumer_get(client, stream, name, kLong, &info, &err));
   CHECK(info.delivered_seq == 3 && info.acked_seq == 1 && info.ack_pending == 2 &&
         info.redelivered == 0);
-  WORKS(pipit_ack(client, pipit_kept_msg(got[1]), PIPIT_AGAIN, 0, &err));
-  WORKS(pipit_ack(client, pipit_kept_msg(got[2]), PIPIT_GIVE_UP, 0, &err));
+  WORKS(pipit_ack(client, pipit_kept_msg(got[1]), PIPIT_NAK, 0, &err));
+  WORKS(pipit_ack(client, pipit_kept_msg(got[2]), PIPIT_TERM, 0, &err));
   for (int i = 0; i < 3; ++i) pipit_kept_free(got[i]);
 
   pipit_sub* sub = NULL;

@@ -11,10 +11,10 @@
 #include <string.h>
 #include <time.h>
 
-_Static_assert(PIPIT_WOULD_BLOCK == 9, "enum pipit_code");
-_Static_assert(PIPIT_DELIVER_BY_START_SEQUENCE == 3 && PIPIT_DELIVER_BY_START_TIME == 4,
+_Static_assert(PIPIT_SLOW_CONSUMER == 9, "enum pipit_code");
+_Static_assert(PIPIT_DELIVER_FROM_SEQUENCE == 3 && PIPIT_DELIVER_FROM_TIME == 4,
                "enum pipit_deliver");
-_Static_assert(PIPIT_ACK_EXPLICIT == 0 && PIPIT_ACK_ALL == 2, "enum pipit_ack_policy");
+_Static_assert(PIPIT_ACK_EACH == 0 && PIPIT_ACK_ALL_BEFORE == 2, "enum pipit_ack_policy");
 _Static_assert(PIPIT_ACK == 0 && PIPIT_NAK == 1 && PIPIT_TERM == 3, "enum pipit_verdict");
 
 /* Callbacks get arrays of these, so not even a field at the end may be added. */
@@ -136,12 +136,12 @@ static void subscriptions(pipit_client* client) {
   for (int i = 0; i < 3; ++i)
     if (!WORKS(pipit_subscribe(client, str("news"), none, on_msg, seen + i, NULL, subs + i, &err)))
       return;
-  WORKS(pipit_sub_auto_unsubscribe(subs[0], 1, &err));
+  WORKS(pipit_sub_close_after(subs[0], 1, &err));
   WORKS(pipit_publish(client, str("news"), none, str("a"), &err));
   WORKS(pipit_publish(client, str("news"), none, str("b"), &err));
   WORKS(pipit_sub_drain(subs[1], kLong, &err));
   CHECK(says(&seen[1], "a b "));
-  WORKS(pipit_sub_drain_async(subs[2], on_done, &seen[2], let_go, &err));
+  WORKS(pipit_sub_drain_then(subs[2], on_done, &seen[2], let_go, &err));
   CHECK(wait_for(&seen[2].released, 1));
   WORKS(pipit_publish(client, str("news"), none, str("late"), &err));
   WORKS(pipit_flush(client, kLong, &err));
@@ -160,18 +160,18 @@ static void streams(pipit_client* client) {
   const pipit_str subjects = str("telemetry.>"), stream = str("FLEET"), name = str("worker");
   const pipit_stream_config config = {.name = stream, .subjects = &subjects, .subject_count = 1};
   const pipit_consumer_config worker = {.name = name,
-                                        .deliver = PIPIT_DELIVER_BY_START_SEQUENCE,
-                                        .ack_policy = PIPIT_ACK_EXPLICIT,
+                                        .deliver = PIPIT_DELIVER_FROM_SEQUENCE,
+                                        .ack_policy = PIPIT_ACK_EACH,
                                         .start_seq = 2};
-  WORKS(pipit_stream_create_async(client, &config, kLong, on_code, &seen, let_go, &err));
+  WORKS(pipit_stream_create_then(client, &config, kLong, on_code, &seen, let_go, &err));
   CHECK(wait_for(&seen.released, 1));
   const char* const texts[] = {"one", "two", "three"};
   for (int i = 0; i < 3; ++i) {
     const pipit_msg msg = {.subject = str("telemetry.hub"), .payload = str(texts[i])};
-    WORKS(pipit_stream_publish_async(client, &msg, NULL, kLong, on_ack, &seen, let_go, &err));
+    WORKS(pipit_stream_publish_then(client, &msg, NULL, kLong, on_ack, &seen, let_go, &err));
   }
   CHECK(wait_for(&seen.released, 4));
-  WORKS(pipit_consumer_create_async(client, stream, &worker, kLong, on_code, &seen, let_go, &err));
+  WORKS(pipit_consumer_create_then(client, stream, &worker, kLong, on_code, &seen, let_go, &err));
   CHECK(wait_for(&seen.released, 5) && says(&seen, "made stored stored stored made "));
 
   const pipit_consume_options options = {.max_messages = 1};
@@ -189,11 +189,11 @@ static void streams(pipit_client* client) {
 static void buckets(pipit_client* client) {
   static struct seen seen;
   const pipit_bucket_config config = {.bucket = str("lamps")};
-  WORKS(pipit_kv_create_async(client, &config, kLong, on_kv, &seen, let_go, &err));
+  WORKS(pipit_kv_create_then(client, &config, kLong, on_kv, &seen, let_go, &err));
   if (!CHECK(wait_for(&seen.released, 1) && seen.kv != NULL)) return;
-  WORKS(pipit_kv_put_async(seen.kv, str("hall"), str("on"), on_revision, &seen, let_go, &err));
+  WORKS(pipit_kv_put_then(seen.kv, str("hall"), str("on"), on_revision, &seen, let_go, &err));
   CHECK(wait_for(&seen.released, 2));
-  WORKS(pipit_kv_get_async(seen.kv, str("hall"), on_value, &seen, let_go, &err));
+  WORKS(pipit_kv_get_then(seen.kv, str("hall"), on_value, &seen, let_go, &err));
   CHECK(wait_for(&seen.released, 3) && says(&seen, "made put on "));
   pipit_kv_close(seen.kv);
 }
@@ -243,7 +243,7 @@ static void leaf_nodes(pipit_server* hub, pipit_client* office, const char* fold
     WORKS(pipit_server_reload(van, van_config(folder, "pw", port), &err));
     SOON(outbox_has(van, 0, 1) && says(&told, "OUTBOX $G well "));
     CHECK(told.outbox.repeated == 0 && told.outbox.refused == 0 && told.outbox.deleted == 0);
-    pipit_owned_msg* kept = NULL;
+    pipit_kept* kept = NULL;
     if (WORKS(pipit_stream_message(office, str("FLEET"), 4, none, kLong, &kept, NULL, NULL, &err)))
       CHECK(is(pipit_kept_msg(kept)->payload, "far away"));
     pipit_kept_free(kept);
@@ -257,7 +257,7 @@ static void leaf_nodes(pipit_server* hub, pipit_client* office, const char* fold
     CHECK(leafnode_is(hub, "$G van 127.0.0.1 ") && !leaf->is_spoke);
 
     static struct seen stopped;
-    WORKS(pipit_server_stop_async(van, on_done, &stopped, let_go, &err));
+    WORKS(pipit_server_stop_then(van, on_done, &stopped, let_go, &err));
     CHECK(wait_for(&stopped.calls, 1));
   }
   pipit_client_close(driver);

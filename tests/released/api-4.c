@@ -53,21 +53,6 @@ LAYOUT(sizeof(pipit_msg) == 72);
 LAYOUT(sizeof(pipit_entry) == 64);
 _Static_assert(_Generic((pipit_socket)0, int : 1, default : 0), "pipit_socket");
 
-/* Each second name exists, and has the type of the first. */
-static void second_names(void) {
-  void (*volatile used)(void);
-#define BOTH(name) used = (void (*)(void))(1 ? pipit_##name##_async : pipit_##name##_then)
-  BOTH(connect), BOTH(flush), BOTH(stream_get), BOTH(stream_update), BOTH(stream_list);
-  BOTH(stream_delete), BOTH(stream_purge), BOTH(stream_message), BOTH(consumer_get);
-  BOTH(consumer_list), BOTH(consumer_delete), BOTH(consumer_fetch), BOTH(ack_wait), BOTH(kv_open);
-  BOTH(kv_delete_bucket), BOTH(kv_get_revision), BOTH(kv_create_key), BOTH(kv_update);
-  BOTH(kv_delete), BOTH(kv_keys), BOTH(kv_history), BOTH(kv_watch), BOTH(obj_create);
-  BOTH(obj_open), BOTH(obj_delete_store), BOTH(obj_stores), BOTH(obj_status), BOTH(obj_put);
-  BOTH(obj_get), BOTH(obj_info), BOTH(obj_list), BOTH(obj_delete), BOTH(obj_watch);
-  BOTH(service_drain);
-  (void)used;
-}
-
 enum { kLong = 10000 };
 static char folder[400];
 static pipit_error err;
@@ -467,7 +452,6 @@ int main(void) {
   const char* const parent = getenv("TMPDIR");
   snprintf(folder, sizeof folder, "%s/pipit-api-4-XXXXXX", parent != NULL ? parent : "/tmp");
   if (mkdtemp(folder) == NULL) return 2;
-  second_names();
   callback_types();
   const char* const config =
       "listen: \"127.0.0.1:-1\"\n"

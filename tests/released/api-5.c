@@ -177,7 +177,7 @@ static void jobs(pipit_client* client) {
   pipit_kept_free(job);
   const pipit_replay_options range = {.from_seq = 2, .to_seq = 2, .filter = queue};
   THEN("1", pipit_replay_then, client, dead, queue, mail, &range, kLong, on_replayed);
-  THEN("error 12", pipit_replay_async, client, dead, queue, str("nobody"), NULL, kLong,
+  THEN("error 12", pipit_replay_then, client, dead, queue, str("nobody"), NULL, kLong,
        on_replayed);
   CHECK(pipit_callback_error(NULL) == 0);
 }

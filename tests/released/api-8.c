@@ -51,7 +51,7 @@ int main(void) {
   CHECK(pipit_connect_with_on_error(server, str(""), &options, &hook, &client, &err) == 0);
   CHECK(pipit_connect_with_on_error_then(server, str(""), &options, &hook, on_client,
                                          (void*)&second, NULL, &err) == 0);
-  CHECK(pipit_connect_with_on_error_async(server, str(""), &options, NULL, on_client, (void*)&third,
+  CHECK(pipit_connect_with_on_error_then(server, str(""), &options, NULL, on_client, (void*)&third,
                                           NULL, &err) == 0);
   SOON(second && third);
 

@@ -141,11 +141,11 @@ TEST_CASE_TEMPLATE("streams and buckets are used by awaits alone", Host, AnyHost
   value(update_consumer(js, "S", worker));
   CHECK(value(pipit::publish(js, "s", "one")).seq == 1);
   CHECK(value(pipit::publish(js, "s", Payload::copy("two"), PublishOptions())).seq == 2);
-  CHECK(value(get_message(js, "S", 1u)).payload == "one");
+  CHECK(value(message(js, "S", 1u)).payload == "one");
   CHECK(value(last_message(js, "S", "s")).payload == "two");
   const Message first = value(next(js, "S", "C", kLong));
   value(ack_and_wait(js, *first));
-  CHECK(value(consumer_info(js, "S", "C")).acked_seq == 1);
+  CHECK(value(consumer(js, "S", "C")).acked_seq == 1);
   CHECK(value(consumers(js, "S")).at(0).config.description == "changed");
   CHECK(value(fetch(js, "S", "C", 5u, kLong)).size() == 1);
   CHECK(awaited(host, next(js, "S", "C", 1ms)).error().code == Errc::timeout);
@@ -272,7 +272,7 @@ TEST_CASE("destroying a coroutine stops its put, and returns its job") {
     const int reads_before = reads;
     CHECK(value(get(files, "a")) == "old");
     const Deadline deadline(kPatience);
-    while (value(stream_info(js, "OBJ_files")).messages != 2) REQUIRE_FALSE(deadline.passed());
+    while (value(stream(js, "OBJ_files")).messages != 2) REQUIRE_FALSE(deadline.passed());
     CHECK(reads == reads_before);
   }
 
@@ -332,7 +332,7 @@ TEST_CASE("a cancelled erase whose description was refused leaves the object") {
   const auto value = [&](auto call) { return good(awaited(host, std::move(call))); };
   ObjectStore files = value(create_store(js, ObjectStoreConfig{.store = "files"}));
   value(put(files, "a", "old"));
-  StreamInfo stream = value(stream_info(js, "OBJ_files"));
+  StreamInfo stream = value(pipit::stream(js, "OBJ_files"));
   stream.config.max_msg_size = 8;
   value(update_stream(js, stream.config));
   Ends ends;
@@ -394,7 +394,7 @@ TEST_CASE_TEMPLATE("the feed of consume() takes no more than it may, and returns
   for (uint64_t n = 0; n < kJobs; ++n) value(pipit::publish(js, "s", std::to_string(n)));
   Feed<Message> jobs = value(consume(js, "S", "C", ConsumeOptions{.max_messages = 8}));
   for (int n = 0; n < 20; ++n) CHECK(value(next(jobs))->payload == std::to_string(n));
-  CHECK(value(consumer_info(js, "S", "C")).delivered_seq <= 28);
+  CHECK(value(consumer(js, "S", "C")).delivered_seq <= 28);
   jobs = value(consume(js, "S", "C"));
   uint64_t sum = 0;
   for (int n = 0; n < 20; ++n) sum += JetStream::delivery(*value(next(jobs)))->stream_seq;

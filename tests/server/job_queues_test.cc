@@ -46,7 +46,7 @@ TEST_CASE("job queues: the worker of the manual, and a replay of its dead letter
   const auto client = world.client();
   JetStream js(*client, kLong);
   Subscription worker = good(work(js, [](std::string_view job) { return job == "good"; }));
-  ConsumerConfig faster = good(js.consumer_info("JOBS", "mail")).config;
+  ConsumerConfig faster = good(js.consumer("JOBS", "mail")).config;
   CHECK(faster.metadata.at("pipit.nak_delays") == "1s,10s,1m0s");
   set_nak_delays(faster, {1ms});
   good(js.update_consumer("JOBS", faster));
@@ -54,10 +54,10 @@ TEST_CASE("job queues: the worker of the manual, and a replay of its dead letter
   with_id.id = "first";
   good(js.publish("jobs.ann", "bad", with_id));
   good(js.publish("jobs.ann", "good"));
-  await_state([&] { return good(js.stream_info("JOBS")).messages == 0; });
+  await_state([&] { return good(js.stream("JOBS")).messages == 0; });
   worker.close();
 
-  const StoredMessage stored = good(js.get_message("DEAD", 1));
+  const StoredMessage stored = good(js.message("DEAD", 1));
   const DeadLetter letter = good(JetStream::dead_letter(stored.headers));
   CHECK((letter.stream == "JOBS" && letter.consumer == "mail" && letter.seq == 1 &&
          letter.msg_id == "first"));
@@ -72,8 +72,8 @@ TEST_CASE("job queues: the worker of the manual, and a replay of its dead letter
   CHECK((done.replayed == 1 && done.skipped == 1 && done.next_seq == 0));
   const Message again = good(js.next("JOBS", "mail", kLong));
   good(js.term(*again, "no such address"));
-  await_state([&] { return good(js.stream_info("DEAD")).first_seq == 2; });
-  const StoredMessage second = good(js.get_message("DEAD", 2));
+  await_state([&] { return good(js.stream("DEAD")).first_seq == 2; });
+  const StoredMessage second = good(js.message("DEAD", 2));
   CHECK(good(JetStream::dead_letter(second.headers)).text == "no such address");
   CHECK(good(JetStream::dead_letter(second.headers)).time == letter.time);
 }

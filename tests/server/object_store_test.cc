@@ -73,7 +73,7 @@ Result<T> called_back(const std::function<Result<void>(Callback<void(Result<T>)>
 struct Shelf {
   explicit Shelf(Options options = local_options(), ObjectStoreConfig config = {.store = "shelf"})
       : world(2, std::move(options)), store(good(ObjectStore::create_store(js, config))) {}
-  uint64_t messages() { return good(js.stream_info("OBJ_shelf")).messages; }
+  uint64_t messages() { return good(js.stream("OBJ_shelf")).messages; }
   // Stores a description as another client would. `name` has 3 or 6 bytes, which base64 does not pad.
   void describe(const std::string& name, const std::string& members) {
     good(js.publish("$O.shelf.M." + proto::base64url_encode(name),
@@ -285,7 +285,7 @@ TEST_CASE("objects: a put that fails leaves the old object and no chunks") {
 TEST_CASE("objects: an object is erased from a store that is full") {
   Shelf shelf;
   good(shelf.store.put("a", bytes_of(5000)));
-  StreamInfo stream = good(shelf.js.stream_info("OBJ_shelf"));
+  StreamInfo stream = good(shelf.js.stream("OBJ_shelf"));
   stream.config.max_bytes = static_cast<int64_t>(stream.bytes) + 1;
   good(shelf.js.update_stream(stream.config));
   check_error(shelf.store.put("b", "x"), Errc::refused);
@@ -415,7 +415,7 @@ TEST_CASE("objects: small limits, and a stream without direct gets, only make tr
   Shelf shelf(options);
   SUBCASE("as created") {}
   SUBCASE("without direct gets") {
-    StreamConfig config = good(shelf.js.stream_info("OBJ_shelf")).config;
+    StreamConfig config = good(shelf.js.stream("OBJ_shelf")).config;
     config.allow_direct = false;
     config.max_msg_size = 2000;
     good(shelf.js.update_stream(config));
@@ -502,7 +502,7 @@ TEST_CASE("objects: an orderly stop removes the chunks of an unfinished put, and
   ThreadsWorld again(1, shelf.world.with_streams(local_options()));
   const auto client = again.client();
   JetStream js(*client, kLong);
-  CHECK(good(js.stream_info("OBJ_shelf")).messages == 3);
+  CHECK(good(js.stream("OBJ_shelf")).messages == 3);
   CHECK(good(good(ObjectStore::open(js, "shelf")).get("a")) == "old");
 }
 
@@ -532,7 +532,7 @@ TEST_CASE("objects: a program without a store keeps them at its hub" * in_proces
   CHECK(good(store.get("a")) == data);
   CHECK(good(store.list()).size() == 1);
   CHECK(good(good(ObjectStore::open(shelf.js, "far")).get("a")) == data);
-  CHECK(good(shelf.js.stream_info("OBJ_far")).messages == info.chunks + 1);
+  CHECK(good(shelf.js.stream("OBJ_far")).messages == info.chunks + 1);
 }
 
 }  // namespace object_store_test

@@ -241,7 +241,7 @@ TEST_CASE("parts: the streams of a missing part stay as they are, and the log na
   const std::string store = "jetstream { store_dir: \"" + folder.path().generic_string() + "\" }\n";
   const auto outbox_info = [](Server& server) {
     auto client = server.connect().value();
-    return JetStream(*client, kPatience).stream_info("OUT");
+    return JetStream(*client, kPatience).stream("OUT");
   };
   const Options with_outbox =
       options_of(store +

@@ -106,7 +106,7 @@ struct FarStore {
     options.default_js_domain = {{"$G", "hub"}};
     return options;
   }
-  uint64_t stored_messages() { return good(at_hub.stream_info("OBJ_far")).messages; }
+  uint64_t stored_messages() { return good(at_hub.stream("OBJ_far")).messages; }
 
   StreamsWorld hub{1, hub_options()};
   const std::unique_ptr<Client> hub_client = hub.client();

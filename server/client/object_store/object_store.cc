@@ -141,7 +141,7 @@ Result<ObjectStore> ObjectStore::open(const JetStream& js, std::string_view stor
 Result<void> ObjectStore::open(const JetStream& js, std::string_view store,
                                OnResult<ObjectStore> on_open) noexcept {
   PIPIT_TRY(check_store_name(store, "ObjectStore::open"));
-  return js.stream_info(stream_of_store(store), ObjectStoreState::opening(js, std::move(on_open)));
+  return js.stream(stream_of_store(store), ObjectStoreState::opening(js, std::move(on_open)));
 }
 
 Result<void> ObjectStore::delete_store(const JetStream& js, std::string_view store) noexcept {
@@ -168,8 +168,7 @@ Result<ObjectStoreStatus> ObjectStore::status() const noexcept {
                                      [&](auto then) { return status(std::move(then)); });
 }
 Result<void> ObjectStore::status(OnResult<ObjectStoreStatus> on_status) const noexcept {
-  return state_->js.stream_info(state_->layout.stream,
-                                converting(status_of_store, std::move(on_status)));
+  return state_->js.stream(state_->layout.stream, converting(status_of_store, std::move(on_status)));
 }
 
 // -- Writing

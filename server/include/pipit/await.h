@@ -53,15 +53,15 @@
 
 // The methods of Client, Subscription, JetStream, KeyValue, ObjectStore, Service and Server, and the
 // static functions with their names here. A few more calls are at the end of this file.
-// get_message, stream_info and consumer_info are aliases, as in JetStream. Programs must not use the macro.
+// Programs must not use the macro.
 // clang-format off
 #define PIPIT_AWAITABLE_CALLS(METHOD, STATIC)                                                       \
   METHOD(request) METHOD(flush) METHOD(drain) METHOD(connect) METHOD(reload)                        \
   METHOD(publish) METHOD(fetch) METHOD(next) METHOD(ack_and_wait) METHOD(message)                   \
-  METHOD(get_message) METHOD(last_message) METHOD(delete_message)                                   \
+  METHOD(last_message) METHOD(delete_message)                                                       \
   METHOD(create_stream) METHOD(update_stream) METHOD(create_or_update_stream) METHOD(stream)        \
-  METHOD(stream_info) METHOD(streams) METHOD(delete_stream) METHOD(purge)                           \
-  METHOD(create_consumer) METHOD(update_consumer) METHOD(consumer) METHOD(consumer_info)            \
+  METHOD(streams) METHOD(delete_stream) METHOD(purge)                                               \
+  METHOD(create_consumer) METHOD(update_consumer) METHOD(consumer)                                  \
   METHOD(consumers) METHOD(delete_consumer) METHOD(replay) METHOD(read_ordered)                     \
   METHOD(info) METHOD(get) METHOD(put) METHOD(create) METHOD(update) METHOD(erase) METHOD(keys)     \
   METHOD(history) METHOD(watch)                                                                     \

@@ -16,20 +16,16 @@
 //            timeout, and then returns Errc::slow_consumer. Before
 //            Server::start(), in a callback of any server, and on a thread that runs a server, calls
 //            do not wait and return this error at once. try_publish() and post() never wait.
-// Receivers. A callback can publish up to max_pending bytes to another reactor that cannot keep up. Publishers
-//            pause while more than three quarters of max_pending wait for a connection that still reads. Only
-//            a large burst waits for a connection that has stopped reading, for up to a second. A pause
-//            delays all subscribers, so the log names a receiver that has paused this client for a second.
-// Bursts.    Publishers pause while three quarters of max_pending wait for the callbacks of this client
-//            (less under a memory_limit), and intermittently from a quarter of that amount. If the
-//            callbacks of a full client exceed 50 us a message and 4 ns a byte by 250 ms in total, it is
-//            a slow consumer, and publishers continue. ClientOptions::on_error says what happens beyond
-//            max_pending. With Options::no_fast_producer_stall, messages are dropped instead of pausing.
+// Pauses.    Publishers pause while a receiver is far behind, which delays all their subscribers. If the
+//            callbacks of a full client are too slow, it is a slow consumer, and publishers continue.
+//            ClientOptions::on_error says what happens beyond max_pending. With
+//            Options::no_fast_producer_stall, messages are dropped instead of pausing. The figures are in
+//            docs/LIMITS.md, "Library clients".
 // Callbacks. The callbacks of a client run one at a time, between messages. They may publish,
 //            subscribe, send requests and close; they must not throw. After a few milliseconds of
 //            callbacks the reactor serves its sockets. It cannot interrupt a callback, and logs a warning
-//            if one blocks for over 100 ms: use subscribe_sync() for such work. The log callback
-//            (Options::log) must not use a Client.
+//            if one blocks: use subscribe_sync() for such work. The log callback (Options::log)
+//            must not use a Client.
 // Order.     Blocking calls, synchronous subscriptions and the jobs of JetStream::work() may overtake queued
 //            callbacks. flush() and drain() wait for the earlier callbacks.
 // Errors.    No call throws. After the server has stopped, closed this client or was destroyed, every
@@ -119,8 +115,6 @@ class PIPIT_API Subscription {
   // [any] Unsubscribes after `count` messages. The callback is called `count` times in total,
   // counting earlier calls. If it was called that often already, it is not called again.
   void close_after(uint64_t count) noexcept;
-  // Alias of close_after().
-  void auto_unsubscribe(uint64_t count) noexcept { close_after(count); }
   // Unsubscribes, waits until the callback has run for all messages that have arrived, and closes
   // the subscription. Errc::timeout: the time was over, and the subscription was closed before the
   // callback had received all of them. Errc::invalid_argument: called in a callback or on the

@@ -120,18 +120,11 @@ enum class DeliverFrom : uint8_t {
   sequence,          // the message with the sequence `start_seq`
   time,              // the first message that was stored at `start_time` or later
   last_per_subject,  // the last message of each subject, then all new ones
-
-  new_only = now,             // Alias of DeliverFrom::now.
-  start_sequence = sequence,  // Alias of DeliverFrom::sequence.
-  start_time = time,          // Alias of DeliverFrom::time.
 };
 enum class AckPolicy : uint8_t {
   each,        // every message has to be acknowledged, or it is delivered again
   none,        // a message counts as acknowledged when it is delivered
   all_before,  // an acknowledgement also covers all earlier messages
-
-  explicit_ack = each,   // Alias of AckPolicy::each.
-  ack_all = all_before,  // Alias of AckPolicy::all_before.
 };
 
 // A consumer remembers which messages of a stream were delivered and acknowledged.
@@ -422,15 +415,6 @@ class PIPIT_API JetStream {
   Result<StoredMessage> message(std::string_view stream, uint64_t seq) const noexcept;
   Result<void> message(std::string_view stream, uint64_t seq,
                        OnResult<StoredMessage> on_message) const noexcept;
-  // Alias of message().
-  Result<StoredMessage> get_message(std::string_view stream, uint64_t seq) const noexcept {
-    return message(stream, seq);
-  }
-  // Alias of message().
-  Result<void> get_message(std::string_view stream, uint64_t seq,
-                           OnResult<StoredMessage> on_message) const noexcept {
-    return message(stream, seq, std::move(on_message));
-  }
   // Reads the last message of a subject. Errc::not_found: there is none.
   Result<StoredMessage> last_message(std::string_view stream,
                                      std::string_view subject) const noexcept;
@@ -470,12 +454,6 @@ class PIPIT_API JetStream {
   // Returns the settings and the state of a stream.
   Result<StreamInfo> stream(std::string_view name) const noexcept;
   Result<void> stream(std::string_view name, OnResult<StreamInfo> on_info) const noexcept;
-  // Alias of stream().
-  Result<StreamInfo> stream_info(std::string_view name) const noexcept { return stream(name); }
-  // Alias of stream().
-  Result<void> stream_info(std::string_view name, OnResult<StreamInfo> on_info) const noexcept {
-    return stream(name, std::move(on_info));
-  }
   // Lists the streams that store `subject`, which may have wildcards. Empty: all streams.
   Result<std::vector<StreamInfo>> streams(std::string_view subject = {}) const noexcept;
   Result<void> streams(std::string_view subject,
@@ -502,16 +480,6 @@ class PIPIT_API JetStream {
   Result<ConsumerInfo> consumer(std::string_view stream, std::string_view name) const noexcept;
   Result<void> consumer(std::string_view stream, std::string_view name,
                         OnResult<ConsumerInfo> on_info) const noexcept;
-  // Alias of consumer().
-  Result<ConsumerInfo> consumer_info(std::string_view stream,
-                                     std::string_view name) const noexcept {
-    return consumer(stream, name);
-  }
-  // Alias of consumer().
-  Result<void> consumer_info(std::string_view stream, std::string_view name,
-                             OnResult<ConsumerInfo> on_info) const noexcept {
-    return consumer(stream, name, std::move(on_info));
-  }
   Result<std::vector<ConsumerInfo>> consumers(std::string_view stream) const noexcept;
   Result<void> consumers(std::string_view stream,
                          OnResult<std::vector<ConsumerInfo>> on_list) const noexcept;

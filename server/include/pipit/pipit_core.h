@@ -30,16 +30,14 @@ enum pipit_code {
   PIPIT_TIMEOUT = 11,         /* the time limit has passed */
   PIPIT_NOT_FOUND = 12,       /* the stream, consumer, message or key does not exist */
   PIPIT_CONFLICT = 13,        /* it exists already, or has changed since */
-  PIPIT_REFUSED = 14,         /* JetStream refuses the request; the text says why */
-  PIPIT_WOULD_BLOCK = PIPIT_SLOW_CONSUMER /* Alias of PIPIT_SLOW_CONSUMER. */
+  PIPIT_REFUSED = 14          /* JetStream refuses the request; the text says why */
 };
 
 typedef struct pipit_server pipit_server;
 typedef struct pipit_client pipit_client;
 typedef struct pipit_sub pipit_sub;
 typedef struct pipit_sync_sub pipit_sync_sub;
-typedef struct pipit_kept pipit_kept;      /* a message that the program owns */
-typedef struct pipit_kept pipit_owned_msg; /* Alias of pipit_kept. */
+typedef struct pipit_kept pipit_kept; /* a message that the program owns */
 
 typedef struct {
   const char* data;

@@ -105,20 +105,12 @@ enum pipit_deliver {
   PIPIT_DELIVER_NEW,
   PIPIT_DELIVER_FROM_SEQUENCE,
   PIPIT_DELIVER_FROM_TIME,
-  PIPIT_DELIVER_LAST_PER_SUBJECT,
-  /* Alias of PIPIT_DELIVER_FROM_SEQUENCE. */
-  PIPIT_DELIVER_BY_START_SEQUENCE = PIPIT_DELIVER_FROM_SEQUENCE,
-  /* Alias of PIPIT_DELIVER_FROM_TIME. */
-  PIPIT_DELIVER_BY_START_TIME = PIPIT_DELIVER_FROM_TIME
+  PIPIT_DELIVER_LAST_PER_SUBJECT
 };
 enum pipit_ack_policy {
-  PIPIT_ACK_EACH,       /* every message has to be acknowledged, or it is delivered again */
-  PIPIT_ACK_NONE,       /* a message counts as acknowledged when it is delivered */
-  PIPIT_ACK_ALL_BEFORE, /* an acknowledgement also covers all earlier messages */
-  /* Alias of PIPIT_ACK_EACH. */
-  PIPIT_ACK_EXPLICIT = PIPIT_ACK_EACH,
-  /* Alias of PIPIT_ACK_ALL_BEFORE. */
-  PIPIT_ACK_ALL = PIPIT_ACK_ALL_BEFORE
+  PIPIT_ACK_EACH,      /* every message has to be acknowledged, or it is delivered again */
+  PIPIT_ACK_NONE,      /* a message counts as acknowledged when it is delivered */
+  PIPIT_ACK_ALL_BEFORE /* an acknowledgement also covers all earlier messages */
 };
 
 typedef struct {
@@ -210,14 +202,10 @@ PIPIT_API int pipit_stream_read_ordered_then(pipit_client* client, pipit_str str
 
 /* The kinds of acknowledgement. */
 enum pipit_verdict {
-  PIPIT_DONE,        /* Alias of PIPIT_ACK. */
-  PIPIT_AGAIN,       /* Alias of PIPIT_NAK. */
+  PIPIT_ACK,         /* the work is done */
+  PIPIT_NAK,         /* deliver the message again, after `delay_ns` */
   PIPIT_IN_PROGRESS, /* the work continues: the time of ack_wait starts again */
-  PIPIT_GIVE_UP,     /* Alias of PIPIT_TERM. */
-
-  PIPIT_ACK = PIPIT_DONE,    /* the work is done */
-  PIPIT_NAK = PIPIT_AGAIN,   /* deliver the message again, after `delay_ns` */
-  PIPIT_TERM = PIPIT_GIVE_UP /* the work has failed; do not deliver the message again */
+  PIPIT_TERM         /* the work has failed; do not deliver the message again */
 };
 /* [client] Acknowledges a message of a consumer. `verdict`: see enum pipit_verdict. */
 PIPIT_API int pipit_ack(pipit_client* client, const pipit_msg* msg, int verdict, int64_t delay_ns,

@@ -53,8 +53,6 @@ enum class Errc : uint16_t {
   not_found,  // the stream, consumer, message or key does not exist
   conflict,   // it exists already, or has changed since
   refused,    // JetStream refuses the request; `text` and `api_error` say why
-
-  would_block = slow_consumer,  // Alias of Errc::slow_consumer.
 };
 
 // Internal: not for programs.
@@ -121,8 +119,6 @@ struct Error {
   // The program has cancelled the call. `code` is Errc::closed, but the client is not.
   bool cancelled = false;
 
-  // Alias of `api_error`.
-  uint16_t err_code() const noexcept { return api_error; }
   // `code`, or std::errc::operation_canceled if `cancelled` is set.
   std::error_code error_code() const noexcept {
     return cancelled ? std::make_error_code(std::errc::operation_canceled) : make_error_code(code);
@@ -199,7 +195,7 @@ class [[nodiscard]] Result {
   [[gnu::cold]] Result(Error error) : state_(std::in_place_index<1>, std::move(error)) {}
 
   bool ok() const noexcept { return state_.index() == 0; }
-  bool has_value() const noexcept { return ok(); }  // Alias of ok(), as in std::expected.
+  bool has_value() const noexcept { return ok(); }  // ok(), as in std::expected.
   explicit operator bool() const noexcept { return ok(); }
 
   // After an error, value(), * and -> print it to stderr and abort, also with NDEBUG.
@@ -292,7 +288,7 @@ class [[nodiscard]] Result<void> {
   [[gnu::cold]] Result(Error error) : error_(std::move(error)), ok_(false) {}  // NOLINT: implicit
 
   bool ok() const noexcept { return ok_; }
-  bool has_value() const noexcept { return ok_; }  // Alias of ok(), as in std::expected.
+  bool has_value() const noexcept { return ok_; }  // ok(), as in std::expected.
   explicit operator bool() const noexcept { return ok_; }
   // After an error, prints it to stderr and aborts.
   void value() const {

@@ -25,15 +25,13 @@ enum pipit_code {
   PIPIT_TIMEOUT = 11,
   PIPIT_NOT_FOUND = 12,
   PIPIT_CONFLICT = 13,
-  PIPIT_REFUSED = 14,
-  PIPIT_WOULD_BLOCK = PIPIT_SLOW_CONSUMER
+  PIPIT_REFUSED = 14
 };
 typedef struct pipit_server pipit_server;
 typedef struct pipit_client pipit_client;
 typedef struct pipit_sub pipit_sub;
 typedef struct pipit_sync_sub pipit_sync_sub;
 typedef struct pipit_kept pipit_kept;
-typedef struct pipit_kept pipit_owned_msg;
 typedef struct {
   const char* data;
   size_t len;
@@ -313,6 +311,12 @@ PIPIT_API int pipit_publish(pipit_client* client, pipit_str subject, pipit_str r
                             pipit_str payload, pipit_error* err);
 PIPIT_API int pipit_publish_msg(pipit_client* client, const pipit_msg* msg, pipit_release release,
                                 void* ctx, pipit_error* err);
+PIPIT_API int pipit_try_publish(pipit_client* client, pipit_str subject, pipit_str reply,
+                                pipit_str payload, pipit_error* err);
+PIPIT_API int pipit_try_publish_msg(pipit_client* client, const pipit_msg* msg,
+                                    pipit_release release, void* ctx, pipit_error* err);
+PIPIT_API int pipit_client_post(pipit_client* client, pipit_on_done function, void* ctx,
+                                pipit_release release, pipit_error* err);
 PIPIT_API int pipit_respond(pipit_client* client, const pipit_msg* msg, pipit_str payload,
                             pipit_error* err);
 PIPIT_API int pipit_subscribe(pipit_client* client, pipit_str subject, pipit_str queue,

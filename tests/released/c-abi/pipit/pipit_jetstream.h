@@ -74,16 +74,12 @@ enum pipit_deliver {
   PIPIT_DELIVER_NEW,
   PIPIT_DELIVER_FROM_SEQUENCE,
   PIPIT_DELIVER_FROM_TIME,
-  PIPIT_DELIVER_LAST_PER_SUBJECT,
-  PIPIT_DELIVER_BY_START_SEQUENCE = PIPIT_DELIVER_FROM_SEQUENCE,
-  PIPIT_DELIVER_BY_START_TIME = PIPIT_DELIVER_FROM_TIME
+  PIPIT_DELIVER_LAST_PER_SUBJECT
 };
 enum pipit_ack_policy {
   PIPIT_ACK_EACH,
   PIPIT_ACK_NONE,
-  PIPIT_ACK_ALL_BEFORE,
-  PIPIT_ACK_EXPLICIT = PIPIT_ACK_EACH,
-  PIPIT_ACK_ALL = PIPIT_ACK_ALL_BEFORE
+  PIPIT_ACK_ALL_BEFORE
 };
 typedef struct {
   pipit_str name;
@@ -131,6 +127,11 @@ PIPIT_API int pipit_consumer_consume_with(pipit_client* client, pipit_str stream
                                           const pipit_consume_options* options, pipit_on_msg on_msg,
                                           pipit_on_end on_end, void* ctx, pipit_release release,
                                           pipit_sub** out, pipit_error* err);
+PIPIT_API int pipit_consumer_consume_with_options(pipit_client* client, pipit_str stream,
+                                                  pipit_str name, const pipit_options* options,
+                                                  pipit_on_msg on_msg, void* ctx,
+                                                  pipit_release release, pipit_sub** out,
+                                                  pipit_error* err);
 PIPIT_API int pipit_consumer_work(pipit_client* client, pipit_str stream, pipit_str name,
                                   const pipit_options* options, pipit_on_msg on_job, void* ctx,
                                   pipit_release release, pipit_sub** out, pipit_error* err);
@@ -143,13 +144,10 @@ PIPIT_API int pipit_stream_read_ordered_then(pipit_client* client, pipit_str str
                                              pipit_on_msg on_msg, pipit_on_sub on_done, void* ctx,
                                              pipit_release release, pipit_error* err);
 enum pipit_verdict {
-  PIPIT_DONE,
-  PIPIT_AGAIN,
+  PIPIT_ACK,
+  PIPIT_NAK,
   PIPIT_IN_PROGRESS,
-  PIPIT_GIVE_UP,
-  PIPIT_ACK = PIPIT_DONE,
-  PIPIT_NAK = PIPIT_AGAIN,
-  PIPIT_TERM = PIPIT_GIVE_UP
+  PIPIT_TERM
 };
 PIPIT_API int pipit_ack(pipit_client* client, const pipit_msg* msg, int verdict, int64_t delay_ns,
                         pipit_error* err);
