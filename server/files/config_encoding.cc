@@ -2,6 +2,8 @@
 
 #include <cstdint>
 #include <cstdio>
+#include <filesystem>
+#include <stdexcept>
 #include <utility>
 
 #include "protocol/ascii.h"
@@ -26,23 +28,19 @@ bool is_foreign_blank(uint32_t c) {
 }
 
 std::string from_utf16(std::string_view bytes, bool little, std::string& text) {
-  const auto unit = [&](size_t i) {
-    const auto first = static_cast<unsigned char>(bytes[i]);
-    const auto second = static_cast<unsigned char>(bytes[i + 1]);
-    return little ? uint32_t{first} | uint32_t{second} << 8
-                  : uint32_t{second} | uint32_t{first} << 8;
-  };
   if (bytes.size() % 2 != 0) return "the file is UTF-16 and ends in the middle of a character";
+  std::u16string units;
   for (size_t i = 0; i < bytes.size(); i += 2) {
-    uint32_t c = unit(i);
-    if (c >= 0xD800 && c < 0xE000) {
-      const uint32_t low = c < 0xDC00 && i + 2 < bytes.size() ? unit(i + 2) : 0;
-      if (low < 0xDC00 || low >= 0xE000)
-        return "the file is UTF-16 and contains an unpaired surrogate";
-      c = 0x10000 + ((c - 0xD800) << 10) + (low - 0xDC00);
-      i += 2;
-    }
-    proto::append_utf8(text, c);
+    const auto high = static_cast<unsigned char>(bytes[little ? i + 1 : i]);
+    const auto low = static_cast<unsigned char>(bytes[little ? i : i + 1]);
+    units += static_cast<char16_t>(high * 256 + low);
+  }
+  try {
+    // The standard library's only converter that needs no locale.
+    const std::u8string converted = std::filesystem::path(units).u8string();
+    text.assign(converted.begin(), converted.end());
+  } catch (const std::runtime_error&) {
+    return "the file is UTF-16 and contains an unpaired surrogate";
   }
   return {};
 }
@@ -65,13 +63,9 @@ std::string decode_config(std::string given, std::string& text) {
   text.clear();
   if (bytes.starts_with("\xFF\xFE\0\0"sv) || bytes.starts_with("\0\0\xFE\xFF"sv))
     return "the file is UTF-32; save it as UTF-8";
-  // Configurations contain no NUL, so one next to the first character indicates UTF-16 without a
-  // byte-order mark.
-  const bool unmarked = bytes.size() >= 2 && (bytes[0] == '\0') != (bytes[1] == '\0');
-  const bool little = bytes.starts_with("\xFF\xFE") || (unmarked && bytes[1] == '\0');
-  if (little || unmarked || bytes.starts_with("\xFE\xFF")) {
-    if (!unmarked) bytes.remove_prefix(2);
-    if (std::string fault = from_utf16(bytes, little, text); !fault.empty()) return fault;
+  const bool little = bytes.starts_with("\xFF\xFE");
+  if (little || bytes.starts_with("\xFE\xFF")) {
+    if (std::string fault = from_utf16(bytes.substr(2), little, text); !fault.empty()) return fault;
   } else {
     if (bytes.starts_with("\xEF\xBB\xBF")) given.erase(0, 3);
     text = std::move(given);
@@ -94,7 +88,9 @@ bool is_curly_quote(std::string_view text) {
 }
 
 std::string character_fault(std::string_view text, size_t& size) {
-  if (text[0] == '\0') return "the file contains a NUL byte";
+  if (text[0] == '\0')
+    return "the file contains a NUL byte; if it is UTF-16 without a byte-order mark, save it as "
+           "UTF-8";
   size = proto::utf8_sequence_size(text);
   if (size != 0) return {};
   char byte[8];

@@ -10,8 +10,8 @@
 
 namespace pipit {
 
-// Accepts UTF-8 with or without a byte-order mark, and UTF-16. Converts "\r\n" and '\r' to '\n'.
-// Returns an error text, which is empty on success. Invalid UTF-8 is kept: it is harmless in
+// Accepts UTF-8 with or without a byte-order mark, and UTF-16 with one. Converts "\r\n" and '\r' to
+// '\n'. Returns an error text, which is empty on success. Invalid UTF-8 is kept: it is harmless in
 // comments, and the parser rejects it elsewhere.
 std::string decode_config(std::string given, std::string& text);
 

@@ -86,7 +86,7 @@ TEST_CASE("a configuration means the same however it was saved") {
   const test::TempDir dir;
   for (const std::string& text :
        {"\xEF\xBB\xBF" + std::string(kClean), "\xFF\xFE" + utf16(kClean, true),
-        "\xFE\xFF" + utf16(kClean, false), utf16(kClean, true), utf16(kClean, false),
+        "\xFE\xFF" + utf16(kClean, false),
         replaced(kClean, "\n", "\r\n"), replaced(kClean, "\n", "\r"),
         "\xFF\xFE" + utf16(replaced(kClean, "\n", "\r\n"), true), blanks,
         "# first part\n\xEF\xBB\xBF" + std::string(kClean)}) {
@@ -159,7 +159,15 @@ TEST_CASE("what is no UTF-8 is refused where it would count, and harmless in a c
 
 TEST_CASE("what is no text is refused as what it is") {
   using namespace std::string_view_literals;
-  CHECK(error_of("server_name: a\0b"sv) == "f:1:15: Parse error: the file contains a NUL byte");
+  const std::string nul =
+      "Parse error: the file contains a NUL byte; if it is UTF-16 without a byte-order mark, save "
+      "it as UTF-8";
+  CHECK(error_of("server_name: a\0b"sv) == "f:1:15: " + nul);
+  for (const bool little : {true, false})
+    for (const std::string_view text : {"port: 1\n"sv, "# a comment\nport: 1\n"sv})
+      CHECK(error_of(utf16(text, little)).ends_with(nul));
+  for (const std::string_view lone : {"\xFF\xFEp\0\x3C\xD8"sv, "\xFF\xFE\x3C\xDCp\0"sv})
+    CHECK(error_of(lone) == "f:1:1: the file is UTF-16 and contains an unpaired surrogate");
   CHECK(error_of("\xFF\xFE\0\0p\0\0\0"sv) == "f:1:1: the file is UTF-32; save it as UTF-8");
   CHECK(error_of("\xFF\xFEp\0o"sv) ==
         "f:1:1: the file is UTF-16 and ends in the middle of a character");
