@@ -1,5 +1,6 @@
 #include "protocol/rfc3339.h"
 
+#include <chrono>
 #include <limits>
 #include <utility>
 
@@ -174,29 +175,19 @@ std::optional<Timestamp> TimeParser::run() {
 
 }  // namespace
 
-// Counted in eras of 400 years that begin in March, so that the leap day is the last of its year.
 int64_t days_from_civil(int64_t year, int64_t month, int64_t day) {
-  const int64_t from_march = (month + 9) % 12;
-  const int64_t y = month <= 2 ? year - 1 : year;
-  const int64_t era = floor_div(y, 400);
-  const int64_t year_of_era = y - era * 400;
-  const int64_t day_of_year = (153 * from_march + 2) / 5 + day - 1;
-  const int64_t day_of_era = year_of_era * 365 + year_of_era / 4 - year_of_era / 100 + day_of_year;
-  return era * 146'097 + day_of_era - 719'468;
+  const std::chrono::sys_days date = std::chrono::year(static_cast<int>(year)) /
+                                     static_cast<int>(month) / static_cast<int>(day);
+  return date.time_since_epoch().count();
 }
 
 CivilDate civil_from_days(int64_t days) {
-  const int64_t shifted = days + 719'468;
-  const int64_t era = floor_div(shifted, 146'097);
-  const int64_t day_of_era = shifted - era * 146'097;
-  const int64_t year_of_era =
-      (day_of_era - day_of_era / 1460 + day_of_era / 36'524 - day_of_era / 146'096) / 365;
-  const int64_t day_of_year =
-      day_of_era - (365 * year_of_era + year_of_era / 4 - year_of_era / 100);
-  const int64_t from_march = (5 * day_of_year + 2) / 153;
-  const int64_t month = from_march < 10 ? from_march + 3 : from_march - 9;
-  const int64_t year = year_of_era + era * 400 + (month <= 2 ? 1 : 0);
-  return {year, month, day_of_year - (153 * from_march + 2) / 5 + 1};
+  const std::chrono::year_month_day date{std::chrono::sys_days(std::chrono::days(days))};
+  return {int{date.year()}, unsigned{date.month()}, unsigned{date.day()}};
+}
+
+int64_t weekday_of(int64_t days) {
+  return std::chrono::weekday(std::chrono::sys_days(std::chrono::days(days))).c_encoding();
 }
 
 int64_t days_in_month(int64_t year, int64_t month) {

@@ -39,12 +39,13 @@ void append_unix_ns(std::string& out, int64_t unix_ns);
 // before the fraction too. On failure `fault` says why in Go's words.
 std::optional<Timestamp> parse_rfc3339(std::string_view text, std::string& fault);
 
-// Days since 1970-01-01 of a day in the Gregorian calendar; months from 1.
+// Days since 1970-01-01 of a day in the Gregorian calendar; months from 1. Years end at 32767.
 int64_t days_from_civil(int64_t year, int64_t month, int64_t day);
 struct CivilDate {
   int64_t year, month, day;
 };
 CivilDate civil_from_days(int64_t days);
+int64_t weekday_of(int64_t days);  // Sunday is 0
 int64_t days_in_month(int64_t year, int64_t month);
 
 }  // namespace pipit::proto

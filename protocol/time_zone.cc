@@ -65,13 +65,6 @@ int64_t year_of(int64_t time) {
   return civil_from_days(time / kSecondsADay - (time % kSecondsADay < 0 ? 1 : 0)).year;
 }
 
-constexpr bool is_leap(int64_t year) {
-  return year % 4 == 0 && (year % 100 != 0 || year % 400 == 0);
-}
-
-// Sunday is 0.
-int64_t weekday_of(int64_t days) { return ((days + 4) % 7 + 7) % 7; }
-
 bool take(std::string_view& text, char c) {
   if (!text.starts_with(c)) return false;
   text.remove_prefix(1);
@@ -200,7 +193,7 @@ int64_t TimeZone::Change::seconds_into(int64_t year) const {
   const int64_t new_year = days_from_civil(year, 1, 1);
   if (kind == Kind::day_of_year) return day * kSecondsADay + time_s;
   if (kind == Kind::julian_without_leap_day)
-    return (day - 1 + (is_leap(year) && day >= 60 ? 1 : 0)) * kSecondsADay + time_s;
+    return (day - 1 + (days_in_month(year, 2) == 29 && day >= 60 ? 1 : 0)) * kSecondsADay + time_s;
   const int64_t first = days_from_civil(year, month, 1);
   int64_t at = first + (weekday - weekday_of(first) + 7) % 7 + (week - 1) * 7;
   if (at >= first + days_in_month(year, month)) at -= 7;

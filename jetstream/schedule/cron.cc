@@ -103,7 +103,7 @@ struct Pattern {
   // Where both days are restricted, either will do.
   bool takes_day(int64_t day_of_month, int64_t days) const {
     const bool by_month = day.has(day_of_month);
-    const bool by_week = weekday.has(((days + 4) % 7 + 7) % 7);
+    const bool by_week = weekday.has(proto::weekday_of(days));
     return day.any || weekday.any ? by_month && by_week : by_month || by_week;
   }
 };
