@@ -37,12 +37,6 @@ std::string find_functions() {
   status = uv_dlopen((std::string(PIPIT_OPENSSL_FOLDER "/") + kLibrary).c_str(), &library);
 #endif
   if (status != 0) status = uv_dlopen(kLibrary, &library);
-#ifdef __APPLE__
-  // The loader does not look in the folders of Homebrew.
-  for (const std::string prefix : {"/opt/homebrew", "/usr/local"})
-    if (status != 0)
-      status = uv_dlopen((prefix + "/opt/openssl@3/lib/" + kLibrary).c_str(), &library);
-#endif
   if (status != 0) return std::string("TLS needs OpenSSL: ") + uv_dlerror(&library);
   const char* missing = nullptr;
   const auto find = [&](const char* name) {
