@@ -34,10 +34,8 @@ std::string bare_name(std::string_view name) {
 std::string percent_decoded(std::string_view text) {
   std::string out;
   for (size_t i = 0; i < text.size(); ++i) {
-    uint8_t byte = 0;
-    if (text[i] == '%' && i + 2 < text.size() &&
-        std::from_chars(&text[i + 1], &text[i + 1] + 2, byte, 16).ptr == &text[i + 1] + 2) {
-      out += static_cast<char>(byte);
+    if (const auto byte = text[i] == '%' ? hex_byte(text.substr(i + 1)) : std::nullopt) {
+      out += *byte;
       i += 2;
     } else {
       out += text[i];

@@ -6,6 +6,7 @@
 #include <tuple>
 #include <utility>
 
+#include "protocol/ascii.h"
 #include "protocol/base64.h"
 #include "protocol/utf8.h"
 #include "transport/tls/tls_certificate.h"
@@ -108,12 +109,6 @@ std::optional<DistinguishedName> finished(std::vector<DistinguishedName::Part> p
   return DistinguishedName{std::move(parts)};
 }
 
-int hex_digit(char c) {
-  if (c >= '0' && c <= '9') return c - '0';
-  const char low = static_cast<char>(c | 0x20);
-  return low >= 'a' && low <= 'f' ? low - 'a' + 10 : -1;
-}
-
 }  // namespace
 
 std::optional<DistinguishedName> DistinguishedName::parse(std::string_view text) {
@@ -143,9 +138,9 @@ std::optional<DistinguishedName> DistinguishedName::parse(std::string_view text)
         value += text[i];
         continue;
       }
-      const int high = hex_digit(text[i]), low = i + 1 < text.size() ? hex_digit(text[i + 1]) : -1;
-      if (high < 0 || low < 0) return std::nullopt;
-      value += static_cast<char>(high * 16 + low);
+      const std::optional<char> byte = proto::hex_byte(text.substr(i));
+      if (!byte) return std::nullopt;
+      value += *byte;
       ++i;
     } else if (c == '=' && !typed) {
       value.resize(value.size() - blanks);

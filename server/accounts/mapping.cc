@@ -7,6 +7,7 @@
 #include <set>
 #include <utility>
 
+#include "protocol/ascii.h"
 #include "protocol/quote.h"
 #include "protocol/sha256.h"
 #include "protocol/subject.h"
@@ -22,11 +23,8 @@ std::string account_hash(std::string_view name) {
   const std::string hex = proto::sha256_hex(name);
   std::string hash;
   for (size_t i = 0; i < kSize; ++i) {
-    const auto digit = [&](size_t at) {
-      const char c = hex[at];
-      return static_cast<size_t>(c <= '9' ? c - '0' : c - 'a' + 10);
-    };
-    hash += kDigits[(digit(2 * i) * 16 + digit(2 * i + 1)) % kDigits.size()];
+    const auto byte = static_cast<unsigned char>(*proto::hex_byte(hex.substr(2 * i, 2)));
+    hash += kDigits[byte % kDigits.size()];
   }
   return hash;
 }

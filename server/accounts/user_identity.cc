@@ -3,6 +3,8 @@
 #include <cstddef>
 #include <cstdint>
 
+#include "protocol/ascii.h"
+
 namespace pipit {
 namespace {
 
@@ -22,7 +24,6 @@ size_t invisible_prefix(std::string_view text) {
 }  // namespace
 
 std::string identity_of(std::string_view issuer, std::string_view name) {
-  constexpr std::string_view kDigits = "0123456789ABCDEF";
   if (name.empty()) return {};
   std::string identity(issuer);
   if (!issuer.empty()) identity += '#';
@@ -30,9 +31,8 @@ std::string identity_of(std::string_view issuer, std::string_view name) {
   for (size_t i = 0; i < name.size(); ++i) {
     if (i >= escaped_to) escaped_to = i + invisible_prefix(name.substr(i));
     const bool is_outer_blank = name[i] == ' ' && (i == 0 || i + 1 == name.size());
-    const auto byte = static_cast<uint8_t>(name[i]);
     if (i < escaped_to || is_outer_blank || (name[i] == '%' && !issuer.empty()))
-      identity += {'%', kDigits[byte >> 4U], kDigits[byte & 0x0fU]};
+      proto::append_percent_escape(identity, name[i]);
     else
       identity += name[i];
   }

@@ -13,29 +13,6 @@ namespace {
 constexpr std::string_view kPlainSchemes[] = {"nats",     "tcp",           "leaf",  "nats-leaf",
                                               "leafnode", "nats-leafnode", "route", "nats-route"};
 
-int hex_value(char c) {
-  if (proto::is_digit(c)) return c - '0';
-  const char letter = proto::lower(c);
-  return letter >= 'a' && letter <= 'f' ? letter - 'a' + 10 : -1;
-}
-
-// Decodes escapes such as %41. Returns nullopt for an invalid escape.
-std::optional<std::string> percent_decoded(std::string_view text) {
-  std::string out;
-  for (size_t i = 0; i < text.size(); ++i) {
-    if (text[i] != '%') {
-      out += text[i];
-      continue;
-    }
-    if (text.size() - i < 3) return std::nullopt;
-    const int high = hex_value(text[i + 1]), low = hex_value(text[i + 2]);
-    if (high < 0 || low < 0) return std::nullopt;
-    out += static_cast<char>(high * 16 + low);
-    i += 2;
-  }
-  return out;
-}
-
 }  // namespace
 
 std::string LeafUrl::shown() const {
@@ -71,7 +48,7 @@ std::optional<LeafUrl> parse_client_url(std::string_view text, int port) {
   text.remove_prefix(credentials_size);
   // A query or fragment has no meaning yet, and must not become a part of the path.
   if (text.find_first_of("?#") != text.npos) return std::nullopt;
-  auto path = percent_decoded(text);
+  auto path = proto::url_decoded(text);
   if (!url || !path || path->empty() || path->find('\0') != path->npos) return std::nullopt;
   url->websocket = scheme != "unix";
   url->unix_path = std::move(*path);
@@ -115,8 +92,8 @@ std::optional<LeafUrl> parse_leaf_url(std::string_view text, int port) {
   if (const size_t at = text.rfind('@'); at != text.npos) {
     const std::string_view who = text.substr(0, at);
     const size_t colon = who.find(':');
-    auto user = percent_decoded(who.substr(0, colon));
-    auto password = percent_decoded(colon == who.npos ? "" : who.substr(colon + 1));
+    auto user = proto::url_decoded(who.substr(0, colon));
+    auto password = proto::url_decoded(colon == who.npos ? "" : who.substr(colon + 1));
     if (!user || !password) return std::nullopt;
     url.user = std::move(*user);
     url.password = std::move(*password);

@@ -57,9 +57,9 @@ FLOORS = (
     Floor(VOCABULARY + "cancellation.h", world=("atomic", "mutex")),
     Floor(VOCABULARY + "await.h", world=("atomic", "chrono", "mutex")),
     Floor(VOCABULARY + "feed.h", world=("atomic", "chrono", "mutex")),
-    Floor("protocol/", third_party=("sha2.h",)),
+    Floor("protocol/", third_party=("sha2.h",), world=("chrono",)),  # for its calendar
     Floor("transport/platform/", third_party=("uv.h",), system=True, world=("chrono",)),
-    Floor("transport/", ours=("protocol/base64.h", "transport/platform/"),
+    Floor("transport/", ours=("protocol/ascii.h", "protocol/base64.h", "transport/platform/"),
           third_party=("uv.h", "sha1.h", "wslay/", "zlib.h", "mbedtls/", "psa/", "openssl/"),
           world=THREADS + ("chrono", "ctime")),
     Floor("server/router/", ours=("protocol/subject.h", "transport/platform/pages.h", "transport/platform/random.h"),

@@ -3,6 +3,8 @@
 #include <algorithm>
 #include <charconv>
 
+#include "protocol/ascii.h"
+
 namespace pipit::net {
 namespace {
 
@@ -67,7 +69,7 @@ void BodyDecoder::take(std::string_view& bytes, std::string* data) {
 void BodyDecoder::take_mark(char c) {
   switch (next_) {
     case Next::size:
-      if (hex_value(c) >= 0 || digits_ == 0) return take_size(c);
+      if (proto::hex_value(c) >= 0 || digits_ == 0) return take_size(c);
       [[fallthrough]];
     case Next::after_size:
       if (c == ' ' || c == '\t')
@@ -105,7 +107,7 @@ void BodyDecoder::take_mark(char c) {
 }
 
 void BodyDecoder::take_size(char c) {
-  const int digit = hex_value(c);
+  const int digit = proto::hex_value(c);
   if (digit < 0)
     fault_ = "a chunk of the body has no size";
   else if (++digits_ > kMaxSizeDigits || left_ > kMaxChunkSize / 16)

@@ -2,6 +2,8 @@
 
 #include <algorithm>
 
+#include "protocol/ascii.h"
+
 namespace pipit::net {
 namespace {
 
@@ -78,12 +80,6 @@ bool is_token_char(char c) {
 bool is_value_char(char c) {
   auto byte = static_cast<unsigned char>(c);
   return (byte >= 0x20 && byte != 0x7f) || c == '\t';
-}
-
-int hex_value(char c) {
-  if (is_digit(c)) return c - '0';
-  c = lower(c);
-  return c >= 'a' && c <= 'f' ? c - 'a' + 10 : -1;
 }
 
 bool equals_ignoring_case(std::string_view a, std::string_view b) {
@@ -171,22 +167,9 @@ HttpParse parse_http_head(std::string_view bytes, HttpHead& head, size_t& head_s
 }
 
 std::optional<std::string> percent_decode(std::string_view text) {
-  std::string out;
-  out.reserve(text.size());
-  for (size_t i = 0; i < text.size(); ++i) {
-    if (text[i] == '+') {
-      out += ' ';
-    } else if (text[i] != '%') {
-      out += text[i];
-    } else {
-      if (text.size() - i < 3) return std::nullopt;
-      int high = hex_value(text[i + 1]), low = hex_value(text[i + 2]);
-      if (high < 0 || low < 0) return std::nullopt;
-      out += static_cast<char>(high * 16 + low);
-      i += 2;
-    }
-  }
-  return out;
+  std::string spaced(text);
+  std::ranges::replace(spaced, '+', ' ');
+  return proto::url_decoded(spaced);
 }
 
 std::vector<std::pair<std::string, std::string>> parse_query(std::string_view query) {

@@ -41,7 +41,6 @@ enum class HttpSyntax : uint8_t { strict, lenient };
 bool is_token_char(char c);
 // Whether the value of a field may contain `c`: any byte except control bytes. The tab is allowed.
 bool is_value_char(char c);
-int hex_value(char c);  // -1 if `c` is no hexadecimal digit
 // Names and tokens of HTTP know no case.
 bool equals_ignoring_case(std::string_view a, std::string_view b);
 std::string lowered(std::string_view text);

@@ -1,22 +1,15 @@
 #include "transport/tls/tls_names.h"
 
+#include <optional>
 #include <utility>
 
+#include "protocol/ascii.h"
 #include "transport/platform/file.h"
 #include "transport/platform/process.h"
 #include "transport/platform/system_data.h"
 #include "transport/tls/tls_pem.h"
 
 namespace pipit::net {
-namespace {
-
-int hex_digit(char c) {
-  if (c >= '0' && c <= '9') return c - '0';
-  const char lower = static_cast<char>(c | 0x20);
-  return lower >= 'a' && lower <= 'f' ? lower - 'a' + 10 : -1;
-}
-
-}  // namespace
 
 std::string system_authorities() {
   const std::string said = environment_variable("SSL_CERT_FILE").value_or("");
@@ -65,9 +58,9 @@ Result<std::vector<std::string>> pins_of(const std::vector<std::string>& texts) 
   for (const std::string& text : texts) {
     std::string bytes;
     for (size_t i = 0; i + 1 < text.size(); i += 2) {
-      const int high = hex_digit(text[i]), low = hex_digit(text[i + 1]);
-      if (high < 0 || low < 0) break;
-      bytes += static_cast<char>(high << 4 | low);
+      const std::optional<char> byte = proto::hex_byte(std::string_view(text).substr(i));
+      if (!byte) break;
+      bytes += *byte;
     }
     if (text.size() != 64 || bytes.size() != 32)
       return Error{Errc::invalid_config, 0, "TlsContext::load",

@@ -4,6 +4,7 @@
 #include <tuple>
 #include <utility>
 
+#include "protocol/ascii.h"
 #include "protocol/json_reader.h"
 #include "protocol/rfc3339.h"
 
@@ -16,15 +17,14 @@ bool is_later_ban(const Ban& one, const Ban& other) {
 
 // Leaves only the unreserved characters of RFC 3986.
 std::string encoded_reason(std::string_view reason) {
-  constexpr std::string_view kDigits = "0123456789ABCDEF", kMarks = "-._~";
+  constexpr std::string_view kMarks = "-._~";
   std::string out;
   for (const char c : reason) {
-    const auto byte = static_cast<uint8_t>(c);
     const bool is_letter = (c >= 'a' && c <= 'z') || (c >= 'A' && c <= 'Z');
     if (is_letter || (c >= '0' && c <= '9') || kMarks.find(c) != std::string_view::npos)
       out += c;
     else
-      out += {'%', kDigits[byte >> 4U], kDigits[byte & 0x0fU]};
+      proto::append_percent_escape(out, c);
   }
   return out;
 }

@@ -32,13 +32,9 @@ std::optional<unsigned> hex_number(std::string_view text) {
   if (text.empty() || text.size() > 2) return std::nullopt;
   unsigned number = 0;
   for (const char c : text) {
-    const char low = static_cast<char>(c | 0x20);
-    if (c >= '0' && c <= '9')
-      number = number * 16 + static_cast<unsigned>(c - '0');
-    else if (low >= 'a' && low <= 'f')
-      number = number * 16 + static_cast<unsigned>(low - 'a' + 10);
-    else
-      return std::nullopt;
+    const int digit = proto::hex_value(c);
+    if (digit < 0) return std::nullopt;
+    number = number * 16 + static_cast<unsigned>(digit);
   }
   return number;
 }

@@ -2,7 +2,6 @@
 
 #include <utility>
 
-#include "transport/http/head.h"
 #include "transport/http/response_writer.h"
 
 namespace pipit::web {
@@ -13,12 +12,6 @@ std::string common_headers(bool close) {
 }
 
 }  // namespace
-
-std::optional<std::string> decode_path(std::string_view path) {
-  std::string text;
-  for (const char c : path) text.append(c == '+' ? "%2B" : std::string_view(&c, 1));
-  return net::percent_decode(text);
-}
 
 std::string answer_head(int status, std::string extra, bool close, std::string_view type,
                         uint64_t size) {

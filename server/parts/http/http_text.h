@@ -1,14 +1,10 @@
 // The text that the HTTP API and static files share: paths of requests, and plain answers.
 #pragma once
 #include <cstdint>
-#include <optional>
 #include <string>
 #include <string_view>
 
 namespace pipit::web {
-
-// Percent-decodes a path, and leaves '+' unchanged. Returns nullopt if the path is malformed.
-std::optional<std::string> decode_path(std::string_view path);
 
 // The head for a body of `size` bytes. `extra`: more headers, each with its line end. `close`: no request may follow on this
 // connection.

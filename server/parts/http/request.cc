@@ -5,6 +5,7 @@
 #include <utility>
 
 #include "pipit_config.h"
+#include "protocol/ascii.h"
 #include "protocol/base64.h"
 #include "protocol/go_duration.h"
 #include "protocol/headers.h"
@@ -217,7 +218,7 @@ Refusal read_request(const net::HttpHead& head, Request& request) {
   if (request.kind == Request::Kind::token) return read_query(head, request);
   if (path.size() > route->name.size() + 1) {
     const std::optional<std::string> subject =
-        web::decode_path(path.substr(route->name.size() + 1));
+        proto::url_decoded(path.substr(route->name.size() + 1));
     if (!subject) return {400, "the path has a '%' without two hexadecimal digits"};
     request.subjects.push_back(*subject);
   }

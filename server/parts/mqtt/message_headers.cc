@@ -64,16 +64,12 @@ bool is_plain_value(std::string_view value) {
 }
 
 void append_percent(std::string& out, std::string_view text) {
-  constexpr std::string_view kDigits = "0123456789ABCDEF";
   for (const char c : text) {
     const auto byte = static_cast<uint8_t>(c);
-    if (byte > ' ' && byte < 0x7f && c != '%' && c != '=') {
+    if (byte > ' ' && byte < 0x7f && c != '%' && c != '=')
       out += c;
-      continue;
-    }
-    out += '%';
-    out += kDigits[byte >> 4];
-    out += kDigits[byte & 0x0f];
+    else
+      proto::append_percent_escape(out, c);
   }
 }
 

@@ -12,6 +12,7 @@
 #include <utility>
 #include <vector>
 
+#include "protocol/ascii.h"
 #include "server/parts/http/http_text.h"
 #include "transport/http/head.h"
 #include "transport/http/response_writer.h"
@@ -165,7 +166,7 @@ std::optional<std::string> FileAnswer::next(ContentHashes& hashes) {
 
 std::string FileAnswer::begin() {
   using Found = net::PublicFile::Kind;
-  const std::optional<std::string> name = web::decode_path(path_);
+  const std::optional<std::string> name = proto::url_decoded(path_);
   if (!name) return refusal(400, "the path has a '%' without two hexadecimal digits");
   const std::vector<std::string> hidden = std::move(hidden_);
   // Browsers and Windows read a backslash as a slash.
