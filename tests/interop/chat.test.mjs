@@ -360,6 +360,7 @@ test("on two fronts and a hub, visitors talk, and a moderator removes a message 
   chromium.show(tabs.ben);
   await says("#state", /online/);
   chromium.show(tabs.ann);
+  await click('#rooms [href="#lobby"]');
   await says("#people", /moderator/);
   await click("#sign-out");
   await until(`!${find("#welcome")}.hidden && !${find(".message")}`);
