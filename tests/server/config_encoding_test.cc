@@ -86,10 +86,9 @@ TEST_CASE("a configuration means the same however it was saved") {
   const test::TempDir dir;
   for (const std::string& text :
        {"\xEF\xBB\xBF" + std::string(kClean), "\xFF\xFE" + utf16(kClean, true),
-        "\xFE\xFF" + utf16(kClean, false),
-        replaced(kClean, "\n", "\r\n"), replaced(kClean, "\n", "\r"),
-        "\xFF\xFE" + utf16(replaced(kClean, "\n", "\r\n"), true), blanks,
-        "# first part\n\xEF\xBB\xBF" + std::string(kClean)}) {
+        "\xFE\xFF" + utf16(kClean, false), replaced(kClean, "\n", "\r\n"),
+        replaced(kClean, "\n", "\r"), "\xFF\xFE" + utf16(replaced(kClean, "\n", "\r\n"), true),
+        blanks, "# first part\n\xEF\xBB\xBF" + std::string(kClean)}) {
     const Read r = read(text);
     CHECK_MESSAGE(r.faults.errors.empty(), r.faults.errors[0]);
     CHECK(r.faults.notices.empty());
