@@ -24,7 +24,7 @@ namespace {
 // Of a control line besides subject, reply and their sizes.
 constexpr size_t kLineRest = 32;
 
-constexpr std::chrono::milliseconds kWakeLatency{1}, kMaxExtension{1000};
+constexpr std::chrono::milliseconds kWakeLatency{1}, kMaxLastRead{1000};
 
 int64_t answers_now_ns() { return std::chrono::steady_clock::now().time_since_epoch().count(); }
 
@@ -422,14 +422,23 @@ bool ClientLink::wait_until(std::unique_lock<std::mutex>& lock, Clock::time_poin
   }
   Waiting self{over_for_job ? over_for_job : over, std::make_shared<std::condition_variable>()};
   waiting_.push_back(&self);
-  bool is_over = false;
-  for (int round = 0; round < 2 && !is_over; ++round) {
-    is_over = self.changed->wait_until(lock, deadline, std::cref(self.over));
-    // If this thread wakes late, the process was suspended, and the home has not read what arrived meanwhile. So the pause
-    // extends the wait, as in PeerTime.
-    const Clock::time_point now = Clock::now();
-    if (now - deadline < kWakeLatency) break;
-    deadline = now + std::min<Clock::duration>(now - deadline, kMaxExtension);
+  bool is_over = self.changed->wait_until(lock, deadline, std::cref(self.over));
+  // If this thread wakes late, the process may have been suspended, and the answer may wait in a socket. A timer of the home
+  // ends only after it has read once more. The home may be blocked, so the lateness limits this wait.
+  if (const auto late = is_over ? Clock::duration() : Clock::now() - deadline;
+      late >= kWakeLatency) {
+    const auto has_read = std::make_shared<bool>(false);
+    const auto note_read = [this, has_read, changed = self.changed](const Result<void>&) {
+      tell([&] { *has_read = true; });
+      changed->notify_one();
+    };
+    const PriorityScope priority(true);
+    lock.unlock();
+    (void)post(note_read, "Client", kNoWait);
+    lock.lock();
+    self.changed->wait_for(lock, std::min<Clock::duration>(late, kMaxLastRead),
+                           [&] { return *has_read || self.over(); });
+    is_over = self.over();
   }
   std::erase(waiting_, &self);
   return is_over;
