@@ -431,6 +431,16 @@ def wildcards_show_the_rooms_that_one_may_read():
         everything[0].until(garden={"cat"})
 
 
+def rooms_that_fall_due_together_are_all_reported():
+    rooms = {f"r{number}": 1 for number in range(2500)}  # one step takes about 512
+    with ServerProcess(PIPIT, config()) as server:
+        counts = view(server, "dan", "$PIPIT.COUNT.chat.*").until()
+        ann = user(server, "ann", *(f"chat.{room}" for room in rooms))
+        counts.until(**rooms)
+        leave(ann)
+        equal(len(counts.until().messages), 1 + 2 * len(rooms))
+
+
 def a_rule_for_the_wildcard_reveals_no_other_room():
     with ServerProcess(PIPIT, config(eve='"chat.lobby", "chat.zoo", "$PIPIT.>", "_INBOX.>"')) as server:
         _ann, eve = user(server, "ann", "chat.lobby", "chat.staff"), user(server, "eve")
@@ -484,7 +494,8 @@ CASES = [only_those_who_may_receive_are_listed, counts_follow_the_list, a_counte
          devices_count_while_they_are_connected, event_streams_count_and_watch, readers_of_history_count,
          a_silent_websocket_is_absent_until_it_answers,
          clients_without_a_login_are_users_of_their_own, a_crowd_gets_few_messages, long_lists_continue,
-         a_slow_reader_gets_all_or_an_error, a_rule_for_the_wildcard_reveals_no_other_room]
+         a_slow_reader_gets_all_or_an_error, a_rule_for_the_wildcard_reveals_no_other_room,
+         rooms_that_fall_due_together_are_all_reported]
 
 if __name__ == "__main__":
     tap([(case.__name__.replace("_", " "), case) for case in CASES if case.__name__ in sys.argv[2:] or not sys.argv[2:]],

@@ -15,6 +15,8 @@ namespace {
 
 // Estimates that include allocator overhead. A seat is stored by its reactor, and may be a watcher.
 constexpr size_t kRoomNodeBytes = 96, kSeatBytes = 80;
+// The work of one turn.
+constexpr size_t kRoomsAtOnce = 512;
 
 Roster::Texts count_of(const Roster& roster) {
   return {R"({"count":)" + std::to_string(roster.listed_count()) + "}"};
@@ -156,12 +158,16 @@ int64_t RoomTable::next_due_ns() const {
 void RoomTable::report(Reactor& caller) {
   const std::lock_guard lock(mutex_);
   caller_ = &caller;
-  due_.run(caller.now_ns());
+  // Rooms with one deadline have changed in one turn, so their number is limited, too.
+  for (reported_ = 0; reported_ < kRoomsAtOnce && due_.next_deadline_ns() <= caller.now_ns();)
+    due_.run(due_.next_deadline_ns());
 }
 
 // A list must include every earlier subscriber, so pending changes are sent first, even before they
 // are due.
-void RoomTable::report(Room& room, int64_t now_ns) {
+void RoomTable::report(Room& room) {
+  const int64_t now_ns = caller_->now_ns();
+  ++reported_;
   const bool has_partial_changed = room.audience.update_partial(now_ns);
   if (!room.has_wildcard)
     send_changes(room, now_ns, has_partial_changed);

@@ -67,7 +67,7 @@ class RoomTable {
 
   // net::TimerHeap::kNever: nothing is left to report.
   int64_t next_due_ns() const;
-  // Sends what is due. `caller` is the reactor of this thread.
+  // Sends a bounded part of what is due. `caller` is the reactor of this thread.
   void report(Reactor& caller);
 
   // ---- For an account whose rooms are on several front-end servers.
@@ -107,7 +107,7 @@ class RoomTable {
   struct Scope;
   struct Room final : net::Timer {
     Room(RoomTable& owner, Scope& in) : table(owner), scope(in) {}
-    void on_timer(int64_t now_ns) override { table.report(*this, now_ns); }
+    void on_timer(int64_t /*now_ns*/) override { table.report(*this); }
 
     RoomTable& table;
     Scope& scope;
@@ -138,7 +138,7 @@ class RoomTable {
   Room& open_seat(const Account& account, std::string_view subject);
   // After each change: counts the room, sets its timer, and removes it if it is empty.
   void settle(Room& room);
-  void report(Room& room, int64_t now_ns);
+  void report(Room& room);
   // `must_send`: the room's own watchers get a message even if nothing has changed.
   void send_changes(Room& room, int64_t now_ns, bool must_send);
   void send_lists(Room& room, int64_t now_ns);
@@ -152,6 +152,7 @@ class RoomTable {
   size_t users_ = 0, user_seats_ = 0;  // of all rooms
   uint64_t last_number_ = 0;
   Reactor* caller_ = nullptr;  // during report()
+  size_t reported_ = 0;        // rooms, by that call
 };
 
 }  // namespace pipit::presence
