@@ -98,6 +98,8 @@ Issued issue(const Wanted& wanted) {
   add_extension(certificate, issuer, NID_subject_alt_name, "DNS:" + wanted.name + ",IP:127.0.0.1");
   if (!wanted.key_usage.empty())
     add_extension(certificate, issuer, NID_key_usage, wanted.key_usage);
+  if (!wanted.purposes.empty())
+    add_extension(certificate, issuer, NID_ext_key_usage, wanted.purposes);
   EVP_PKEY* signer = wanted.issuer != nullptr ? wanted.issuer->key.get() : made.key.get();
   if (X509_sign(certificate, signer, EVP_sha256()) == 0) std::abort();
   return made;

@@ -38,6 +38,7 @@ struct Wanted {
   std::string key_usage = {};   // as OpenSSL names it; empty: it says nothing
   std::string curve = "P-256";  // or "ED25519"
   bool authority = false;       // though it has an issuer
+  std::string purposes = {};    // the extended key usage, as `key_usage`
 };
 Issued issue(const Wanted& wanted);
 

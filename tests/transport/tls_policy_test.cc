@@ -170,6 +170,24 @@ TEST_CASE("client certificates of other kinds of keys are taken, as Go takes the
   }
 }
 
+TEST_CASE("a client's certificate is refused if it or its issuer is only for servers") {
+  TlsLoop loop;
+  TlsFiles files;
+  TlsOptions options = files.options();
+  options.verify = true;
+  options.ca_file = files.authority_file();
+  const auto context = load(options);
+  const auto accepts = [&](const char* of_issuer, const char* of_client) {
+    const Issued middle = issue(
+        {.name = "middle", .issuer = &files.authority, .authority = true, .purposes = of_issuer});
+    const Issued own = issue({.issuer = &middle, .purposes = of_client});
+    return succeeds(loop, context, {.own = &own, .intermediate = &middle});
+  };
+  CHECK(accepts("serverAuth,clientAuth", "clientAuth"));
+  CHECK_FALSE(accepts("", "serverAuth"));
+  CHECK_FALSE(accepts("serverAuth", "clientAuth"));
+}
+
 TEST_CASE("a ticket outlives neither the client's certificate nor the server's") {
   TlsLoop loop;
   TlsFiles files;

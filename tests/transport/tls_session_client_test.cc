@@ -17,6 +17,7 @@ namespace tls_session_client_test {
 using namespace pipit::net;
 using pipit::TlsOptions;
 using pipit::test::issue;
+using pipit::test::Wanted;
 using Status = TlsSession::Status;
 
 namespace {
@@ -90,6 +91,36 @@ TEST_CASE("both ends accept a server certificate whose key usage lacks signature
   options.certificates.push_back(files.write(issue(
       {.issuer = &files.authority, .rsa = true, .key_usage = "keyEncipherment,dataEncipherment"})));
   CHECK(outcome(load(options), files.authority_file(), "localhost").heard == "hello");
+}
+
+TEST_CASE("a client refuses a certificate that is not for servers, or whose issuer is not") {
+  TlsFiles files;
+  const auto accepts = [&](Wanted of_issuer, Wanted of_server) {
+    of_issuer.name = "between";
+    of_issuer.issuer = &files.authority;
+    of_issuer.authority = true;
+    const auto between = issue(of_issuer);
+    of_server.issuer = &between;
+    const auto own = issue(of_server);
+    TlsOptions options;
+    options.certificates.push_back(
+        {own.certificate_pem() + between.certificate_pem(), own.key_pem()});
+    return outcome(load(options), files.authority_file(), "localhost").done;
+  };
+  CHECK(accepts({.key_usage = "keyCertSign", .purposes = "serverAuth"},
+                {.key_usage = "digitalSignature", .purposes = "serverAuth"}));
+  CHECK_FALSE(accepts({}, {.key_usage = "nonRepudiation"}));
+  CHECK_FALSE(accepts({}, {.purposes = "clientAuth"}));
+  CHECK_FALSE(accepts({.key_usage = "digitalSignature"}, {}));
+  CHECK_FALSE(accepts({.purposes = "clientAuth"}, {}));
+}
+
+TEST_CASE("a server's own certificate as ca_file still expires") {
+  TlsFiles files;
+  const auto own = issue({.issuer = &files.authority, .until_s = -60});
+  TlsOptions options;
+  options.certificates.push_back(files.write(own));
+  CHECK(outcome(load(options), own.certificate_pem(), "localhost").fault == kCertificateExpired);
 }
 
 TEST_CASE("a client trusts a server's own certificate without its issuers, and no other of them") {

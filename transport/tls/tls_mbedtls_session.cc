@@ -38,16 +38,26 @@ bool is_listed(const mbedtls_x509_crt& certificate, const mbedtls_x509_crt* list
   return false;
 }
 
-// Called for each certificate of a server's chain, its own last. As in Go, that one needs no issuer if it is among the
-// authorities itself, and its key usage does not matter.
+// An authority's extended key usage limits what it issues. The library checks only that of the peer's own certificate.
+uint32_t fault_of_purpose(const mbedtls_x509_crt& certificate, std::string_view oid) {
+  return mbedtls_x509_crt_check_extended_key_usage(&certificate, oid.data(), oid.size()) == 0
+             ? 0
+             : MBEDTLS_X509_BADCERT_EXT_KEY_USAGE;
+}
+
+// Called for each certificate of a server's chain, its own last. As with OpenSSL, that one needs no issuer if it is among the
+// authorities itself, and any key usage of TLS suffices for it.
 int check_server(void* context, mbedtls_x509_crt* certificate, int depth, uint32_t* faults) {
   constexpr int kIpAddress = MBEDTLS_ASN1_CONTEXT_SPECIFIC | 7;
   ServerCheck& check = *static_cast<ServerCheck*>(context);
   check.untrusted |= *faults & MBEDTLS_X509_BADCERT_NOT_TRUSTED;
   *faults &= ~check.untrusted;
+  *faults |= fault_of_purpose(*certificate, MBEDTLS_OID_SERVER_AUTH);
   if (depth != 0) return 0;
   if (!is_listed(*certificate, check.authorities)) *faults |= check.untrusted;
-  mbed::forget_extension(*certificate, MBEDTLS_X509_EXT_KEY_USAGE);
+  if (mbedtls_x509_crt_check_key_usage(certificate, MBEDTLS_X509_KU_KEY_ENCIPHERMENT) == 0 ||
+      mbedtls_x509_crt_check_key_usage(certificate, MBEDTLS_X509_KU_KEY_AGREEMENT) == 0)
+    mbed::forget_extension(*certificate, MBEDTLS_X509_EXT_KEY_USAGE);
   // The library is not told an address, because it would send it as SNI, which RFC 6066 forbids.
   const std::string& wanted = check.address;
   if (wanted.empty()) return 0;
@@ -74,7 +84,8 @@ int check_by_system(void* context, mbedtls_x509_crt* certificate, int depth, uin
 }
 
 // Called for each certificate of a client's chain, its own last.
-int record_chain(void* context, mbedtls_x509_crt* certificate, int depth, uint32_t*) {
+int record_chain(void* context, mbedtls_x509_crt* certificate, int depth, uint32_t* faults) {
+  *faults |= fault_of_purpose(*certificate, MBEDTLS_OID_CLIENT_AUTH);
   auto& chain = *static_cast<std::vector<std::string>*>(context);
   chain.emplace(chain.begin(), reinterpret_cast<const char*>(certificate->raw.p),
                 certificate->raw.len);
