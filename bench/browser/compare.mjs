@@ -59,7 +59,7 @@ async function startServer(program, isGenuine) {
   await bucket.put("key.0", randomBytes(kValueBytes));
   await (await new Objm(nats).create("files")).putBlob({ name: "file" }, randomBytes(kObjectBytes));
   await new Kvm(nats).create("prices", { storage: "memory" });
-  return { nats, url: broker.websocketUrl, isGenuine };
+  return { nats, url: broker.websocketUrl, pid: broker.pid, isGenuine };
 }
 
 /**

@@ -1,11 +1,11 @@
 // The scene "dashboard" of compare.mjs: 5,000 prices change all the time, and a page joins late. On Pipit the page uses `Latest`,
-// and on nats-server it watches the bucket. The first of two runs has a slow link, and the second measures the browser's CPU time.
+// and on nats-server it watches the bucket. The first of two runs has a slow link, and the second measures CPU time.
 import { once } from "node:events";
 import { connect, createServer } from "node:net";
 import { setTimeout as sleep } from "node:timers/promises";
 import { cpuMsDuring } from "./process_tree.mjs";
 
-/** @typedef {{ nats: import("@nats-io/nats-core").NatsConnection, url: string, isGenuine: boolean }} Server */
+/** @typedef {{ nats: import("@nats-io/nats-core").NatsConnection, url: string, pid: number, isGenuine: boolean }} Server */
 /** @typedef {{ pid: number, evaluate(code: string): Promise<any> }} Browser */
 
 export const kHistory = "history: [KV_prices]";
@@ -13,15 +13,23 @@ const kPrices = 5000, kPriceBytes = 75, kLinkBytesPerSecond = 1e6, kTickMs = 10;
 // Updates per second. Every page keeps up with the second rate.
 const kBusyRate = 50_000, kCalmRate = 5000;
 
-/** Publishes the prices in turn, each with the time. Returns the function that ends this. @param {Server} server @param {number} rate */
+/**
+ * Publishes the prices in turn, each with the time. Returns the function that ends this, and resolves with the rate that it has reached.
+ * @param {Server} server @param {number} rate
+ */
 function publishPrices({ nats }, rate) {
   const start = performance.now();
   let sent = 0;
   const timer = setInterval(() => {
-    const text = String(Date.now()).padEnd(kPriceBytes), due = (performance.now() - start) * rate / 1000;
+    // On a busy machine, ever longer bursts would stop the proxy in this process.
+    const due = Math.min((performance.now() - start) * rate / 1000, sent + rate / 10), text = String(Date.now()).padEnd(kPriceBytes);
     while (sent < due) nats.publish(`$KV.prices.${sent++ % kPrices}`, text);
   }, kTickMs);
-  return () => { clearInterval(timer); return nats.flush(); };
+  return async () => {
+    clearInterval(timer);
+    await nats.flush();
+    return 1000 * sent / (performance.now() - start);
+  };
 }
 
 /** A proxy that passes on the server's bytes at the link's speed. @param {string} url */
@@ -51,25 +59,31 @@ async function measure(browser, server, seconds) {
     browser.evaluate(`watchPrices("${url}", "${way}", ${kPrices}, ${1000 * seconds})`);
   const link = await slowLink(server.url), stopBusy = publishPrices(server, kBusyRate);
   await sleep(1000);
-  const { loadMs, oldestMs } = await watch(link.url).finally(() => { link.close(); return stopBusy(); });
+  let rate = 0;
+  const { loadMs, oldestMs, updates: shown } = await watch(link.url).finally(async () => { link.close(); rate = await stopBusy(); });
   const stopCalm = publishPrices(server, kCalmRate);
   /** @param {string} [way] */
   async function cpuPerUpdate(way) {
-    let updates = 0;
-    const ms = await cpuMsDuring(browser.pid, async () => ({ updates } = await watch(server.url, way)));
-    return (1000 * ms / updates).toFixed(1);
+    let updates = 0, browserMs = 0;
+    const serverMs = await cpuMsDuring(server.pid, async () => {
+      browserMs = await cpuMsDuring(browser.pid, async () => ({ updates } = await watch(server.url, way)));
+    });
+    return [browserMs, serverMs].map((ms) => (1000 * ms / updates).toFixed(1));
   }
   try {
     await watch(server.url);  // the browser compiles the client
-    return [loadMs === null ? `over ${seconds}` : (loadMs / 1000).toFixed(1), (oldestMs / 1000).toFixed(1), await cpuPerUpdate(),
-            server.isGenuine ? "" : await cpuPerUpdate("follow")];
+    return [loadMs === null ? `over ${seconds}` : (loadMs / 1000).toFixed(1), (oldestMs / 1000).toFixed(1),
+            (seconds * kPrices / shown).toFixed(1), rate.toFixed(0),
+            ...await cpuPerUpdate(), ...server.isGenuine ? ["", ""] : await cpuPerUpdate("follow")];
   } finally {
     await stopCalm();
   }
 }
 
 const kRows = ["50,000 updates and 1 MB a second: until the page has all 5,000 values, s", "the oldest value after that, s",
-               "5,000 updates a second: the browser's CPU time for each, µs", "the same with `follow`"];
+               "the time for 5,000 updates (one pass), s", "the updates a second that the back end has reached",
+               "5,000 updates a second: the browser's CPU time for each, µs", "the server's, including storage, µs",
+               "the browser's with `follow`, µs", "the server's with `follow`, µs"];
 
 /** Prints the table. @param {Browser} browser @param {Server[]} servers @param {string[]} names @param {number} seconds Of each run. */
 export async function compareDashboards(browser, servers, names, seconds) {

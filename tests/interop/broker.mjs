@@ -67,6 +67,7 @@ export class Broker {
     return broker;
   }
 
+  get pid() { return this.#child.pid; }
   get storeDirectory() { return join(this.#directory, "store"); }
   get url() { return `nats://127.0.0.1:${this.#ports.tcp}`; }
   get websocketUrl() {
