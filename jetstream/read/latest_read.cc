@@ -13,6 +13,7 @@ namespace {
 
 // Where a subject can have many messages, a longer list of changes costs more than a look at all subjects.
 constexpr size_t kMaxRepeatingChanges = 256;
+constexpr size_t kAlwaysListed = 8;  // subjects, however long they are
 
 bool has_subject_line(std::string_view lines, const std::string& subject) {
   const std::string line = '\n' + subject + '\n';
@@ -44,10 +45,25 @@ Result<bool> LatestRead::run(RangeSearch::Now now, int64_t deadline_ns) {
     if (subject.find('\n') != std::string::npos) continue;  // no client could receive it
     if (may_repeat_ && has_subject_line(batch_.subjects, subject)) continue;
     batch_.subjects.append(subject).append("\n");
+    if (batch_.subjects.size() / kListedSubjectBytes > query_.pass->max_subjects &&
+        listed_ > kAlwaysListed && batch_.slice.span > 0) {
+      halve_slice();
+      return false;
+    }
     if (bytes_ < query_.max_bytes) keep(std::move(found).value());
     if (now() > deadline_ns) return false;
   }
   return true;
+}
+
+void LatestRead::halve_slice() {
+  batch_.slice.span /= 2;
+  batch_.subjects.clear();
+  batch_.messages.clear();
+  batch_.examined = listed_ = bytes_ = 0;
+  changes_.reset();
+  sequences_.reset();
+  may_repeat_ = false;
 }
 
 void LatestRead::keep(store::StoredMessage&& message) {
@@ -113,7 +129,7 @@ Result<bool> LatestRead::find_sequences(RangeSearch::Now now, int64_t deadline_n
                                      slice.span == 0 ? SIZE_MAX : query_.pass->max_subjects);
   if (!newest) {
     if (newest.error().code != Errc::exhausted || slice.span == 0) return newest.take_error();
-    slice.span /= 2;
+    halve_slice();
     return false;
   }
   sequences_ = std::move(newest).value();

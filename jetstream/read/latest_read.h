@@ -18,6 +18,9 @@
 
 namespace pipit::js {
 
+// A list may take this many bytes for each of PassQuery::max_subjects.
+inline constexpr size_t kListedSubjectBytes = 64;
+
 class LatestRead {
  public:
   // Both outlive it, and `query.pass` is set. It does not touch the store.
@@ -32,6 +35,8 @@ class LatestRead {
   Result<void> begin_list();
   // Sets sequences_. False: the time is over.
   Result<bool> find_sequences(RangeSearch::Now now, int64_t deadline_ns);
+  // Discards the list, so that run() begins again with the first half of the slice.
+  void halve_slice();
   void keep(store::StoredMessage&& message);
 
   const StreamSetup& stream_;

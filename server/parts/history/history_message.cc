@@ -28,8 +28,8 @@ void append_gap_and_stream(std::string& block, Gap gap, uint64_t stream_id) {
 
 // Some clients end a line at a single line feed, so a malformed line could hide one of the server's names.
 void append_publishers_lines(std::string& out, std::string_view block) {
-  constexpr std::array kOwn{kSequenceHeader, kTimeHeader, kPreviousHeader, kGapHeader,
-                            kStreamHeader};
+  constexpr std::array kOwn{kSequenceHeader, kTimeHeader,   kPreviousHeader,
+                            kGapHeader,      kStreamHeader, kFirstHeader};
   proto::for_each_header(block, [&](std::string_view name, std::string_view value) {
     const auto is_same = [name](std::string_view own) {
       return net::equals_ignoring_case(name, own);

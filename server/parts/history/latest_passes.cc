@@ -10,6 +10,7 @@
 #include <vector>
 
 #include "jetstream/jetstream.h"
+#include "jetstream/read/latest_read.h"
 #include "server/broker/broker.h"
 #include "server/parts/history/history_feed.h"
 #include "server/parts/history/history_meter.h"
@@ -23,8 +24,19 @@ constexpr int64_t kMarkEveryNs = kNsPerSecond, kFullPassEveryNs = 5 * kNsPerSeco
 // If a copy is confirmed within this time, the first pass can end with the marker.
 constexpr int64_t kFirstPassWaitNs = 500 * kNsPerMs;
 // Shorter lists save memory, but each of them costs a look at all subjects.
-constexpr size_t kMinListedSubjects = 512;
+constexpr size_t kMinListedSubjects = 512, kMinListedAtLimit = 32;
 constexpr size_t kAskedSubjectBytes = 8 << 10;  // of one read
+
+// A reader that has stalled keeps its list. So lists shrink while all subscriptions together approach an eighth of the limit.
+size_t max_listed(const LatestState& latest, const MemoryUse& memory) {
+  if (memory.limit == 0) return std::max(latest.max_subjects, kMinListedSubjects);
+  const uint64_t share = memory.limit / 8;
+  const uint64_t room = share - std::min(share, memory.bytes_of(MemoryKind::subscriptions));
+  const uint64_t bytes = std::min(room / 4, memory.free_bytes() / 16);
+  const size_t affordable =
+      std::min<uint64_t>(latest.max_subjects, bytes / js::kListedSubjectBytes);
+  return std::max({affordable, latest.max_subjects / 128, kMinListedAtLimit});
+}
 
 }  // namespace
 
@@ -80,11 +92,7 @@ void HistorySource::ask_for_pass(const HistoryReader& reader, js::HistoryQuery& 
     return;
   }
   asked.slice = pass.slice;
-  asked.max_subjects = reader.latest->max_subjects;
-  // A list may take a sixteenth of the free memory, at 64 bytes for a subject.
-  if (const MemoryUse& memory = reactor_.broker().memory; memory.limit != 0)
-    asked.max_subjects = std::min<uint64_t>(asked.max_subjects, memory.free_bytes() / 16 / 64);
-  asked.max_subjects = std::max(asked.max_subjects, kMinListedSubjects);
+  asked.max_subjects = max_listed(*reader.latest, reactor_.broker().memory);
 }
 
 std::shared_ptr<const PassSubjects> HistorySource::take_subjects(js::HistoryBatch& batch) const {
@@ -150,9 +158,12 @@ void HistorySource::send_pass(HistoryReader& reader, const js::HistoryBatch& bat
   pass.offset = end;
   if (end < pass.subjects->lines.size()) return queue(reader);
   pass.subjects = nullptr;
-  pass.slice.first += pass.slice.span + 1;
-  if (pass.slice.first != 0) return queue(reader);
-  end_pass(reader);
+  js::SubjectSlice& slice = pass.slice;
+  slice.first += slice.span + 1;
+  if (slice.first == 0) return end_pass(reader);
+  // Otherwise a few subjects with similar hashes would leave billions of slices for the rest of the pass.
+  if (end == 0 && (slice.first & (slice.span + 1)) == 0) slice.span = 2 * slice.span + 1;
+  queue(reader);
 }
 
 void HistorySource::end_pass(HistoryReader& reader) {
