@@ -52,6 +52,15 @@ struct Selection {
 
 ApiOutcome invalid_json(const std::string& fault) { return api_error(JsErr::invalid_json, fault); }
 
+// Stores the log ahead of the purge, so that the purge's fsync covers it. False: there is nothing to purge yet.
+bool announce_purge(const StreamSetup& stream, const store::SubjectFilter& filter) {
+  if (const auto last = stream.store->find_last_match_now(stream.id, filter);
+      last && last.value() == 0)
+    return false;
+  save_purges(stream);
+  return true;
+}
+
 // Ends PurgeLog::begin(). `below`: as in Store::purge().
 void note_purge(const StreamSetup& stream, const std::string& filter, uint64_t below,
                 bool has_removed) {
@@ -239,10 +248,13 @@ ApiOutcome Api::stream_purge(ApiCall& call) {
   const auto before = stream->store->committed(stream->id);
   const bool all = request.filter.empty() || request.filter == ">";
   uint64_t count = 0;
+  bool is_announced = false;
   const auto purge = [&]() -> Result<store::Ticket> {
     const auto earlier = stream->store->state_now(stream->id);
     stream->note_edit();
     if (!all) stream->purges->begin(request.filter);
+    // On a full disk the log fails the first attempt, so the second one goes without it.
+    is_announced = !all && !call.state.has_retried && announce_purge(*stream, filter);
     const auto purged = stream->store->purge(stream->id, filter, request.seq, request.keep);
     stream->note_edit();  // the purge may include messages that were stored meanwhile
     if (!all) note_purge(*stream, request.filter, request.seq, !purged || purged.value().seq > 0);
@@ -262,12 +274,11 @@ ApiOutcome Api::stream_purge(ApiCall& call) {
   call.state.awaited.add(purge(), stream->ack_when);
   pending_.set(call.state, kRemovesMessages);
   call.state.awaits_deletion = true;
-  call.state.then = [this, stream, count, all, pattern = request.filter,
+  call.state.then = [this, stream, count, saves = is_announced || (!all && count > 0), pattern = request.filter,
                      committed_seq = before ? before.value().last_seq : 0](
                         ApiCall& next, const Result<void>& committed) -> ApiOutcome {
     if (!committed) return stream_error(JsErr::purge_failed, committed.error());
-    if (!all && count > 0)
-      save_purges(*stream);  // earlier, a full disk would fail the purge with it
+    if (saves) save_purges(*stream);
     consumers_.purged(stream, pattern, committed_seq);
     next.json.field("success", true).field("purged", count);
     return {};

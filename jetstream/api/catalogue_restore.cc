@@ -7,6 +7,7 @@
 
 #include "jetstream/api/catalogue.h"
 #include "jetstream/consumer/consumer_log.h"
+#include "jetstream/setup/purge_log.h"
 #include "jetstream/stream/shard.h"
 #include "jetstream/stream/stream.h"
 
@@ -105,6 +106,13 @@ std::optional<ApiError> Catalogue::finish_restore(const Restored& restored, Setu
       settings_of(setup->config, proto::timestamp_utc(setup->created_ns), setup->restored_ns));
   if (!changed) return failed(changed.error());
   setup->note_edit();
+  // A backup has no log of purges, so each missing sequence may belong to one.
+  if (const store::StreamState& held = state.value();
+      !restored.is_moved && !setup->config.deny_purge &&
+      held.first_seq + held.messages <= held.last_seq) {
+    setup->purges->add({}, held.last_seq);
+    save_purges(*setup);
+  }
   const store::Receipt& receipt = changed.value();
   if (auto safe = commits_.wait(receipt.ticket, setup->ack_when, receipt.through); !safe)
     return failed(safe.error());

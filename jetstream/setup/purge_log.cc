@@ -40,6 +40,11 @@ void append_purge_entry(std::string& text, PurgeEntry entry) {
   text.append(std::to_string(entry.through)).append(" ").append(entry.filter).append("\n");
 }
 
+bool fits_purge_log(std::string_view filter) {
+  return filter.size() <= kMaxPurgeLogBytes && proto::is_valid_subject(filter) &&
+         filter.find('\n') == std::string_view::npos;
+}
+
 }  // namespace
 
 void PurgeLog::begin(std::string_view filter) {
@@ -49,9 +54,9 @@ void PurgeLog::begin(std::string_view filter) {
 
 void PurgeLog::add(std::string_view filter, uint64_t through) {
   const std::lock_guard lock(mutex_);
-  running_.clear();
+  std::string().swap(running_);  // a request may have sent a very long one
   if (through == 0) return;
-  if (!proto::is_valid_subject(filter) || filter.find('\n') != std::string_view::npos) {
+  if (!fits_purge_log(filter)) {
     unknown_through_ = std::max(unknown_through_, through);
     return;
   }
@@ -71,6 +76,7 @@ void PurgeLog::add(std::string_view filter, uint64_t through) {
   }
   append_purge_entry(kept, {through, filter});
   lines_ = std::move(kept);
+  lines_.shrink_to_fit();
 }
 
 void PurgeLog::merge(std::string_view text) {
@@ -84,7 +90,11 @@ std::string PurgeLog::text() const {
   const std::lock_guard lock(mutex_);
   std::string text;
   if (unknown_through_ != 0) append_purge_entry(text, {unknown_through_, {}});
-  return text.append(lines_);
+  text.append(lines_);
+  if (!running_.empty())
+    append_purge_entry(text,
+                       {UINT64_MAX, fits_purge_log(running_) ? std::string_view(running_) : ""});
+  return text;
 }
 
 uint64_t PurgeLog::purged_through(std::string_view pattern) const {
@@ -105,7 +115,7 @@ void save_purges(const StreamSetup& stream) {
   store::StreamId notes = 0;
   if (!stream.internal->open(stream.id, kPurgesKind, std::move(settings), notes)) return;
   const std::string text = stream.purges->text();
-  store::NewMessage message;
+  store::NewMessage message{.beyond_limits = true};
   message.subject = kPurgesKind;
   message.payload = text;
   (void)stream.store->append(notes, message);
@@ -114,10 +124,13 @@ void save_purges(const StreamSetup& stream) {
 void load_purges(const StreamSetup& stream) {
   const store::StreamId notes = stream.internal->find(stream.id, kPurgesKind);
   if (notes == 0) return;
-  if (const auto note = stream.store->last(notes, kPurgesKind); note.is_found())
-    stream.purges->merge(note.value().payload);
-  else
-    stream.purges->add({}, *stream.edited_through);
+  const uint64_t last_seq = *stream.edited_through;
+  const auto note = stream.store->last(notes, kPurgesKind);
+  if (!note.is_found()) return stream.purges->add({}, last_seq);
+  for (std::string_view rest = note.value().payload; !rest.empty();) {
+    const PurgeEntry entry = take_purge_entry(rest);
+    stream.purges->add(entry.filter, std::min(entry.through, last_seq));
+  }
 }
 
 }  // namespace pipit::js

@@ -23,7 +23,7 @@ class PurgeLog {
   void add(std::string_view filter, uint64_t through);
   // Adds the entries of another log's text().
   void merge(std::string_view text);
-  // One line "THROUGH FILTER" for each entry, oldest first.
+  // One line "THROUGH FILTER" for each entry, oldest first. A purge that has only begun is the last one.
   std::string text() const;
   // The highest sequence that a purge may have removed of `pattern`; 0: none. Unknown subjects count only if it has a wildcard.
   uint64_t purged_through(std::string_view pattern) const;

@@ -288,6 +288,23 @@ def a_purge_of_copied_messages(hub: str) -> None:
         equal(take(following(front, "AFTER.1", "chat.*")), [Stored("7", 7, 1, "removed")])
 
 
+def a_purge_before_a_restart(hub: str) -> None:
+    """The stream has no limits, and the front cannot ask its hub again."""
+    with Site(BINARY, hub, streams={}) as site:
+        site.create_stream("CHAT", subjects=["chat.*"])
+        for seq, room in enumerate("aba", 1):
+            store(site.backend, f"chat.{room}", seq)
+        front = site.front()
+        await_history(client := front.backend(), [2], "chat.b")
+        site.api("STREAM.PURGE.CHAT", filter="chat.b")
+        await_history(client, [1, 3], "chat.*")
+        for is_cut in False, True:
+            if is_cut:
+                front.line.cut()
+            front.restart()
+            equal(take(following(front, "AFTER.1", "chat.*")), [Stored("3", 3, 1, "removed")])
+
+
 def a_purge_during_an_outage(hub: str) -> None:
     """The copy never gets the purged messages, and still has each reader's previous one."""
     for limit in -1, 2:
@@ -311,7 +328,8 @@ def a_purge_during_an_outage(hub: str) -> None:
 
 SCENES = (a_limit_of_the_stream, a_limit_of_each_room, a_busy_neighbour, a_lagging_copy, a_lagging_copy_with_rollups,
           a_scan_removes_the_middle_of_a_room, a_list_removes_a_whole_room, a_lagging_copy_of_last_values,
-          a_load_waits_for_a_lagging_copy, a_busy_neighbour_of_a_wildcard, a_purge_of_copied_messages)
+          a_load_waits_for_a_lagging_copy, a_busy_neighbour_of_a_wildcard, a_purge_of_copied_messages,
+          a_purge_before_a_restart)
 
 
 def test_a_pipit_hub() -> None:

@@ -126,7 +126,7 @@ def a_publisher_cannot_forge():
         boss.publish("$PIPIT.LAST.5.chat.a", "not stored")
         boss.publish("chat.a", "too large" * 100)
         boss.request("chat.a", "text", b"NATS/1.0\r\nnats-sequence: 9\r\nKind: new\r\nPipit-Gap: reset\r\n"
-                                       b"A: b\nNats-Last-Sequence: 8\r\nPipit-Stream: 1\r\n\r\n")
+                                       b"A: b\nNats-Last-Sequence: 8\r\nPipit-Stream: 1\r\nPipit-First-Sequence: 9\r\n\r\n")
         message = reader.next()
         equal((message.subject, message.reply, message.data), (b"chat.a", b"", b"text"))
         equal([name for name, _ in headers_of(message)],
@@ -307,7 +307,7 @@ def the_limit_of_another_user_is_no_gap() -> None:
 
 
 def a_purge_by_subject_is_a_gap() -> None:
-    """Only for the feeds that it concerns. The stream remembers that over a restart, and after many other purges."""
+    """Only for the feeds that it concerns. The stream remembers that over a restart, many other purges, and a backup."""
     def gaps(*users: str) -> list[bool]:
         return [bool(take(follow(server, f"AFTER.2.chat.{user}.*"))[0].gap) for user in users]
 
@@ -328,6 +328,25 @@ def a_purge_by_subject_is_a_gap() -> None:
                 store(boss, subject := f"chat.cy.{number:0>100}", "text")
                 api(boss, "STREAM.PURGE.CHAT", {"filter": subject})
             equal(gaps("ann"), [True])
+    with started(OPEN) as server, log_in(server) as boss:
+        create(boss)
+        for subject in "ann.read", "ann.read", "ann.new", "ann.read":
+            store(boss, f"chat.{subject}", "text")
+        api(boss, "STREAM.PURGE.CHAT", {"filter": "chat.ann.new"})
+        backup = take_backup(boss, "CHAT")
+        api(boss, "STREAM.DELETE.CHAT")
+        check("error" not in restore_backup(boss, backup.config, backup.data))
+        equal(gaps("ann"), [True])
+        # A new stream of that name inherits nothing.
+        api(boss, "STREAM.DELETE.CHAT")
+        create(boss)
+        for subject in "ann.read", "ann.read", "ben.new", "ann.read":
+            store(boss, f"chat.{subject}", "text")
+        api(boss, "STREAM.MSG.DELETE.CHAT", {"seq": 3})
+        server.stop()
+        server.launch()
+        server.ready()
+        equal(gaps("ann"), [False])
 
 
 def a_rollup_is_a_gap() -> None:

@@ -3,12 +3,14 @@
 
     latest_test.py PIPIT [case]     $SYNC_GATE_SO: the target sync_gate
 """
+import contextlib
 import json
 import os
+import signal
 import socket
 import sys
 import threading
-from collections.abc import Callable
+from collections.abc import Callable, Iterator
 from typing import Any
 
 from tests.rooms.history_test import (
@@ -21,6 +23,7 @@ from tests.rooms.history_test import (
     log_in,
     reload,
     store,
+    take,
 )
 from tests.support.jetstream_client import api
 from tests.support.nats_client import NatsClient, header_block
@@ -194,6 +197,21 @@ def many_subjects_come_in_slices() -> None:
             equal(sorted(subjects), sorted(expected))
 
 
+def stalled_readers_leave_memory_for_others() -> None:
+    """A list of all these subjects would take 3 MB for each reader."""
+    names = [f"{number:0>2000}" for number in range(1500)]
+    with started(OPEN + 'memory_limit: 64MB\nhttp: "127.0.0.1:-1"\n') as server, log_in(server) as boss:
+        create(boss)
+        fill(boss, names)
+        stalled = []
+        for _ in range(24):
+            stalled.append(page := slow_dashboard(server))
+            page.step()
+        held = server.json("/varz")["memory"]["held_by"]["subscriptions"]
+        check(1 << 20 < held <= 8 << 20, held, "bytes are counted, of 64 MB")
+        equal(sorted(dashboard(server).load()), [f"chat.{name}" for name in names])
+
+
 def removal(storage: str, config: dict[str, Any], remove: Callable[[NatsClient], object], full_passes: int,
             **left: int) -> None:
     with started(OPEN) as server, log_in(server) as boss:
@@ -241,13 +259,36 @@ def other_removals_cause_a_full_pass() -> None:
         page.shows(a=1, c=3)
 
 
-def a_full_pass_waits_for_the_commit() -> None:
-    """The slow fsync outlasts the server's next look at the stream."""
+@contextlib.contextmanager
+def with_slow_disk() -> Iterator[tuple[SlowDisk, ServerProcess]]:
     if not os.environ.get("SYNC_GATE_SO"):
         raise Skipped("no library can be preloaded: SYNC_GATE_SO is not set")
     config = 'listen: "127.0.0.1:-1"\n' + OPEN
     with SlowDisk(os.environ["SYNC_GATE_SO"]) as disk, ServerProcess(sys.argv[1], config, env=disk.env) as server:
-        create(boss := log_in(server.ready()))
+        yield disk, server.ready()
+
+
+def a_crash_keeps_no_purge_without_its_gap() -> None:
+    """The server ends after it has written the second purge, and before it could reply."""
+    with with_slow_disk() as (disk, server):
+        create(boss := log_in(server))
+        for subject in "ben.new", "ann.read", "ann.new", "ann.read":
+            store(boss, f"chat.{subject}", "text")
+        api(boss, "STREAM.PURGE.CHAT", {"filter": "chat.ben.new"})
+        store(boss, "chat.ben.read", "text")
+        with disk.holding():
+            boss.publish("$JS.API.STREAM.PURGE.CHAT", json.dumps({"filter": "chat.ann.new"}), reply="purged")
+            disk.wait_held()
+            server.stop(signal.SIGKILL)
+        server.launch()
+        (message,) = take(follow(server.ready(), "AFTER.2.chat.ann.*"))
+        check((message.seq, message.gap) in {(3, ""), (4, "removed")}, message)
+
+
+def a_full_pass_waits_for_the_commit() -> None:
+    """The slow fsync outlasts the server's next look at the stream."""
+    with with_slow_disk() as (disk, server):
+        create(boss := log_in(server))
         fill(boss, "abc")
         page = dashboard(server)
         page.load()
@@ -323,6 +364,7 @@ if __name__ == "__main__":
     CASES = (the_first_sequence_drops_old_values, other_removals_cause_a_full_pass, newest_values_then_live_ones,
              a_stalled_reader_gets_each_subject_once, passes_end_under_constant_overload, a_busy_stream_drops_no_value,
              many_subjects_come_in_slices, a_full_pass_waits_for_the_commit, a_stream_comes_and_goes, permissions,
-             only_repeated_loads_use_the_allowance, server_sent_events)
+             only_repeated_loads_use_the_allowance, server_sent_events, stalled_readers_leave_memory_for_others,
+             a_crash_keeps_no_purge_without_its_gap)
     tap([(case.__name__.replace("_", " "), case) for case in CASES if case.__name__ in sys.argv[2:] or not sys.argv[2:]],
         at_once=3)

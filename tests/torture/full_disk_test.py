@@ -111,6 +111,18 @@ def deletes(disk):
     disk.check()
 
 
+def purges_a_subject(disk):
+    """The log of purges finds no room, which must fail none of them."""
+    for _ in range(5):
+        inboxes = []
+        for seq in sorted(disk.acked)[:8]:
+            inboxes.append(disk.client.new_inbox())
+            disk.client.publish(b"$JS.API.STREAM.PURGE.S", json.dumps({"filter": "s", "seq": seq + 1}), reply=inboxes[-1])
+            del disk.acked[seq]
+        equal([json.loads(disk.client.answer(inbox).data).get("error") for inbox in inboxes], [None] * len(inboxes))
+    disk.check()
+
+
 def finds_room(disk):
     disk.ballast.unlink()
     wait_until(disk.is_healthy)  # before anybody publishes, who may have been sent elsewhere
@@ -147,6 +159,7 @@ def main():
             tap([(f"a full disk of {MEGABYTES} MB answers every publish, and what it took is read",
                   lambda: answers(disk)),
                  ("a message is deleted from a full disk", lambda: deletes(disk)),
+                 ("a subject is purged from a full disk", lambda: purges_a_subject(disk)),
                  ("publishing goes on when somebody else makes room", lambda: finds_room(disk)),
                  ("publishing goes on after a purge", lambda: purges(disk)),
                  ("a disk that was unmounted is noticed", lambda: notices_its_loss(disk))])

@@ -131,7 +131,7 @@ js::OriginRemovals removals_at_origin(const Broker& broker, const Account& accou
       broker.fronts->origins().of_subject(account, stream.name(), subject);
   if (hub.created_ns == fronts::origin_created_ns(stream.config))
     return {hub.first_seq, hub.known_through, hub.is_outdated};
-  return {.known_through = fronts::has_removing_limit(stream.config) ? 0 : UINT64_MAX};
+  return {.known_through = 0};  // only the hub knows its purges
 }
 
 bool awaits_removals(Reactor& reactor, const Account& account, const js::StreamSetup& copy,

@@ -8,6 +8,7 @@
 #include <vector>
 
 #include "jetstream/config/stream_config_json.h"
+#include "jetstream/setup/purge_log.h"
 #include "protocol/jetstream/api_requests.h"
 #include "protocol/json_writer.h"
 #include "server/client/js_api/js_api_client.h"
@@ -195,11 +196,15 @@ Result<PieceFindings> apply_piece(js::Manager& manager, const OriginInfo& origin
   const auto state = stream->store->committed(stream->id);
   if (!state) return state.error();
   // nats-server does not report its purges, so each deletion may belong to one.
-  if (!origin.purges && !origin.config.deny_purge)
+  if (!origin.purges && !origin.config.deny_purge) {
+    uint64_t through = 0;
     for (const js::store::SequenceRange& range : piece.deleted)
       if (const auto kept = stream->store->list(stream->id, {}, range.first, 1);
           !kept || (!kept.value().empty() && kept.value().front() <= range.last))
-        stream->purges->add({}, range.last);
+        through = std::max(through, range.last);
+    stream->purges->add({}, through);
+    if (through != 0) js::save_purges(*stream);
+  }
   if (!piece.deleted.empty()) PIPIT_TRY(manager.remove_messages(stream, piece.deleted));
   if (piece.messages.empty()) return found;
   const Result<std::vector<uint64_t>> own =
