@@ -49,8 +49,11 @@ class DefaultPermissionsProof final : public LoginProof {
   DefaultPermissionsProof(std::string account, int64_t expires_ns, const Settings& settings)
       : account_(std::move(account)), expires_ns_(expires_ns), defaults_(defaults_in(settings)) {}
   State now(int64_t) const override { return {.error = {}, .expires_ns = expires_ns_}; }
-  // Equal permissions share one set.
-  bool holds_with(const Settings& now) const override { return defaults_in(now) == defaults_; }
+  bool is_of_token() const override { return false; }
+  // Equal permissions share one set. Only valid ones can have a set.
+  bool holds_with(const Settings& now) const override {
+    return fault_of(default_permissions_in(account_, now)).empty() && defaults_in(now) == defaults_;
+  }
 
  private:
   Rights defaults_in(const Settings& settings) const {

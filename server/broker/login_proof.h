@@ -37,6 +37,8 @@ class LoginProof {
   // [any reactor] Returns the login's state at this Unix time. Called again after
   // Reactor::check_logins().
   virtual State now(int64_t unix_ns) const = 0;
+  // True if the client has presented a token, which a logout revokes even if it has no issue time.
+  virtual bool is_of_token() const { return true; }
   // The name of a user who logs in with a key; empty if the user has no name.
   virtual std::string_view user_name() const { return {}; }
   // What presence shows of the user beside its name: a JSON object, or empty.

@@ -102,9 +102,8 @@ void AuthorizationReader::block(const ConfigValue& v, Authorization& out, bool w
   } else {
     const size_t first = out.users.size();
     std::optional<Permissions> standard;
-    ConfigPosition standard_at;
-    const auto defaults = [this, &standard, &standard_at](const ConfigValue& value) {
-      standard_at = value.at;
+    const auto defaults = [this, &standard, &out](const ConfigValue& value) {
+      note(&out.default_permissions.publish.allow, value.at);  // stands for the whole block
       permissions(value, standard.emplace());
     };
     table["proxy_required"] = boolean(out.proxy_required);
@@ -121,10 +120,6 @@ void AuthorizationReader::block(const ConfigValue& v, Authorization& out, bool w
     walk(v, table, kAuthorizationNotBuilt, "authorization");
     read_openid(v, standard.value_or(Permissions()), out.openid, origins_, faults_);
     if (standard) complete(out.users, first, out.default_permissions = *standard);
-    if (standard && *standard != Permissions() && out.users.size() == first && out.openid.empty())
-      error(standard_at,
-            "these permissions would restrict nobody, because they apply only to `users` and "
-            "`openid` of this block; list the users there, or remove the permissions");
   }
   if (!out.token.empty() && (!out.user.empty() || !out.password.empty()))
     error(v.at, kTokenAndUser);
@@ -382,6 +377,12 @@ void validate_authorization(const Options& options, ConfigFaults& faults) {
   if (!all.required() && options.on_login == nullptr && !options.operators.enabled())
     if (const ConfigPosition* const list = at(all.users))
       fault(list, "an empty list of users would admit everybody; add a user, or remove the key");
+  if (all.default_permissions != Permissions() && options.on_login == nullptr &&
+      all.openid.empty() &&
+      std::ranges::none_of(all.users, [](const User& user) { return user.account.empty(); }))
+    fault(at(all.default_permissions.publish.allow),
+          "these permissions would restrict nobody, because they apply only to `users` and "
+          "`openid` of this block; list the users there, or remove the permissions");
   validate_auth_callout(options, faults);
   if (!websocket.users.empty())
     fault(at(websocket.users), "set users in Options::authorization; they apply to all listeners");

@@ -10,6 +10,7 @@
 #include <vector>
 
 #include "tests/server/embedded.h"
+#include "tests/support/temp_dir.h"
 
 namespace login_settings_test {
 
@@ -130,10 +131,8 @@ TEST_CASE("on_login: the user's slow_consumer rules apply") {
 TEST_CASE("on_login: default permissions apply to a user without its own") {
   const auto with_defaults = [](const std::string& subject) {
     const std::string rule = "default_permissions { publish: \"" + subject + "\" }";
-    return configured(
-        "accounts { SHOP { " + rule +
-        " }, FREE {} }\nauthorization { users: [ { user: own, password: secret } ], " + rule +
-        " }");
+    return configured("accounts { SHOP { " + rule + " }, FREE {} }\nauthorization { " + rule +
+                      " }");
   };
   Site site({.name = "ann"}, with_defaults("of.{{name()}}"));
   SUBCASE("in the global account") {}
@@ -153,6 +152,31 @@ TEST_CASE("on_login: default permissions apply to a user without its own") {
   CHECK_FALSE(site.denies("PUB of.ben doors.open 0\r\n\r\n"));
   site.user = {.name = "ann", .account = "FREE"};
   CHECK_FALSE(site.denies("PUB of.ben doors.open 0\r\n\r\n"));
+}
+
+TEST_CASE("on_login: a user without its own permissions may return after a logout") {
+  const TempDir folder;
+  Options options = configured("accounts { SHOP { moderators: ['program#mod'] } }");
+  options.bans_file = (folder.path() / "bans.json").string();
+  Site site({.name = "mod", .account = "SHOP"}, options);
+  Talk moderator(site.host.server->client_port());
+  moderator.say(std::string(kLogin).append(
+      "SUB answer 1\r\nPUB $PIPIT.LOGOUT answer 26\r\n{\"identity\":\"program#ann\"}\r\n"));
+  REQUIRE(moderator.hears(site.host, "\"success\":true"));
+  site.user.name = "ann";
+  CHECK(site.answer_to("").find("PONG") != std::string::npos);
+}
+
+TEST_CASE("on_login: a reload to default permissions that are not valid ends the login") {
+  Site site({.name = "ann"});
+  Talk connected(site.host.server->client_port());
+  connected.say(kLogin);
+  REQUIRE(connected.hears(site.host, "PONG"));
+  Options options = configured("");
+  options.authorization.default_permissions.publish.allow = {"a..b"};
+  REQUIRE(site.host.server->reload(options).ok());
+  CHECK(connected.sees_the_end(site.host));
+  CHECK(site.refusal().find("a..b") != std::string::npos);
 }
 
 TEST_CASE("on_login: a default deny rule with a claim is rejected") {

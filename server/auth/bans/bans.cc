@@ -99,8 +99,8 @@ std::string Bans::login_refusal(std::string_view account, std::string_view ident
 BanRefusal Bans::refusal_of(const LoginGrant& grant, int64_t presented_ns) const {
   if (grant.identity.empty()) return {};
   std::optional<int64_t> issued_ns;
-  // A token without "iat" still has a proof.
-  if (grant.issued_ns != 0 || grant.proof != nullptr) issued_ns = grant.issued_ns;
+  if (grant.issued_ns != 0 || (grant.proof != nullptr && grant.proof->is_of_token()))
+    issued_ns = grant.issued_ns;
   if (presented_ns != 0) issued_ns = std::min(issued_ns.value_or(presented_ns), presented_ns);
   return table()->login_refusal(account_of_grant(grant), grant.identity, issued_ns,
                                 net::unix_clock_ns());
