@@ -74,6 +74,22 @@ def test_a_user_that_may_only_answer():
             equal(office.answer(inbox).data, b"%d" % number)
 
 
+def test_a_service_behind_a_second_link_answers():
+    with (
+        pipit_hub(users=", { user: edge, password: edge, permissions { publish: meet.*, allow_responses: true } }") as hub,
+        genuine_spoke(leaf_port(hub), "middle", binary=PIPIT,
+                      config=EDGE.replace("leafnodes {", 'reactors: 3, leafnodes { listen: "127.0.0.1:-1",')) as middle,
+        genuine_spoke(leaf_port(middle), "edge", binary=PIPIT) as edge,
+    ):
+        office, service = NatsClient(hub.ready().port()), NatsClient(edge.ready().port())
+        service.subscribe("pump.status")
+        meet(service, office)
+        for number in range(300):
+            office.publish("pump.status", reply=(inbox := office.new_inbox()))
+            service.publish(service.next().reply, b"%d" % number)
+            equal(office.answer(inbox).data, b"%d" % number)
+
+
 def test_a_late_answer_is_dropped():
     with linked('allow_responses { expires: "1ns" }') as (_, edge, office, service):
         office.subscribe("events.end")
