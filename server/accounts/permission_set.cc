@@ -54,14 +54,6 @@ bool may_match_inboxes(std::string_view rule) {
          (first == "*" || first == ">" || first.starts_with(proto::kInboxStart));
 }
 
-// True for the subjects under "$MQTT." that are no copy of a message with a topic. They hold sessions, messages with QoS 2,
-// and the queued messages of shared subscriptions.
-bool is_mqtt_state(std::string_view subject) {
-  if (!subject.starts_with(proto::mqtt::kServerSubjects)) return false;
-  const std::string_view original = proto::mqtt::subject_in_copy(subject);
-  return original.empty() || original.starts_with(proto::mqtt::kServerSubjects);
-}
-
 uint64_t random_number() {
   uint64_t number = 0;
   fill_random(&number, sizeof number);
@@ -316,7 +308,17 @@ bool PermissionSet::may_receive(std::string_view subject, std::string_view queue
   if (filters_ && queue.empty() && !subscribe_allow_.empty() &&
       !subscribe_allow_.find(subject, true))
     return false;
-  return !denied(subject, queue) && !(hides_mqtt_state() && is_mqtt_state(subject));
+  return !denied(subject, queue) && !is_hidden_by_mqtt(subject, queue);
+}
+
+// Subjects without an original hold sessions, messages with QoS 2, and the queued messages of shared subscriptions.
+// denied() applies the deny rules to an original.
+bool PermissionSet::is_hidden_by_mqtt(std::string_view subject, std::string_view queue) const {
+  if (!hides_mqtt_state() || !subject.starts_with(proto::mqtt::kServerSubjects)) return false;
+  const std::string_view original = proto::mqtt::subject_in_copy(subject);
+  if (original.empty() || original.starts_with(proto::mqtt::kServerSubjects)) return true;
+  const SubjectRules::Found found = subscribe_allow_.find(original, queue, false);
+  return !subscribe_allow_.empty() && !found.plain && !(found.queue && !queue.empty());
 }
 
 std::vector<std::string> PermissionSet::readable() const {
@@ -337,7 +339,7 @@ bool PermissionSet::denied(std::string_view subject, std::string_view queue) con
 }
 
 bool PermissionSet::overlaps_deny(std::string_view subject, std::string_view queue) const {
-  if ((filters_ && queue.empty()) || (hides_mqtt_state() && is_mqtt_state(subject))) return true;
+  if ((filters_ && queue.empty()) || is_hidden_by_mqtt(subject, queue)) return true;
   const bool may_match_copies =
       denies_copies_ && (subject.starts_with('$') || subject.starts_with('*'));
   return (!queue.empty() || proto::has_wildcard(subject)) &&

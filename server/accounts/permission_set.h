@@ -68,7 +68,7 @@ inline constexpr std::string_view kReadableInboxes = "*(readable-inboxes)";
 class PermissionSet : public std::enable_shared_from_this<PermissionSet> {
  public:
   // A client's `deny` rule also covers the MQTT copies of its subjects (protocol/mqtt/copy_subjects.h). With any such
-  // rule for subscriptions, it receives nothing else under "$MQTT.". A link has its own rules for those.
+  // rule for subscriptions, it receives under "$MQTT." only copies of what it may read. A link has its own rules for those.
   enum class Holder : uint8_t { client, link };
 
   // `filters`: every subscription without a queue is granted, and gets only the messages that the rules allow.
@@ -124,6 +124,7 @@ class PermissionSet : public std::enable_shared_from_this<PermissionSet> {
  private:
   // The other subject whose `deny` rules apply to `subject`. Empty: there is none.
   std::string_view original_of(std::string_view subject) const;
+  bool is_hidden_by_mqtt(std::string_view subject, std::string_view queue) const;
   bool denied(std::string_view subject, std::string_view queue) const;
 
   const uint64_t number_;

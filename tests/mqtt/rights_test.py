@@ -371,14 +371,19 @@ def case_deny_rules_cover_the_copies_of_messages():
 
 def case_deny_rules_hide_sessions_and_unreleased_messages():
     users = """mqtt { listen: 127.0.0.1:-1, no_auth_user: guest }
-    authorization { users: [ { user: all }, { user: guest, permissions { subscribe { deny: "doors.>" } } } ] }"""
+    history: ["$MQTT_sess"]
+    authorization { users: [ { user: all, password: x }
+      { user: guest, password: x, permissions { subscribe { deny: "doors.code" } } }
+      { user: listed, password: x, permissions { subscribe { allow: ["$MQTT.>", "_INBOX.>", "lamps.*"], deny: a } } } ] }"""
     with server(users) as home:
-        trusted, guest, reader = (NatsClient(home.port(), user=user) for user in ("all", "guest", "guest"))
+        trusted, guest, reader, listed = (NatsClient(home.port(), user=user, **{"pass": "x"})
+                                          for user in ("all", "guest", "guest", "listed"))
+        listed.subscribe("$MQTT.>")
         trusted.subscribe("$MQTT.>")
         guest.subscribe("$MQTT.>")
         lamp = device(home, "lamp", clean=False)
         lamp.subscribe("lamps/#", qos=2)
-        shared = device(home, "shared", clean=False, user="all", password="")
+        shared = device(home, "shared", clean=False, user="all", password="x")
         shared.subscribe("$share/g/doors/#", qos=1)
         shared.goodbye()
         panel = device(home, "panel", clean=False)
@@ -394,7 +399,13 @@ def case_deny_rules_hide_sessions_and_unreleased_messages():
 
         seen = subjects_until_the_copy(trusted)
         check(all(any(each.startswith(kind) for each in seen) for kind in (b"$MQTT.sess.", b"$MQTT.qos2.in.")), seen)
-        equal([each for each in subjects_until_the_copy(guest) if not each.endswith(b"msgs.lamps.code")], [])
+        for client in guest, listed:
+            equal([each for each in subjects_until_the_copy(client) if not each.endswith(b"msgs.lamps.code")], [])
+
+        for user, gets_a_record in ("all", True), ("guest", False):
+            with NatsClient(home.port(), user=user, **{"pass": "x"}) as client:
+                page = client.request("$PIPIT.BEFORE.999.9.*.sess.*").data
+                check((b"$MQTT.sess." in page) == gets_a_record, user, page)
 
         # A consumer delivers the records to an inbox, under their own subjects.
         config = {"deliver_subject": reader.new_inbox().decode(), "ack_policy": "none", "name": "spy"}

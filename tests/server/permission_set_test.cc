@@ -136,6 +136,14 @@ TEST_CASE("a client with a deny rule receives only copies under $MQTT") {
   }
   CHECK(client.may_subscribe("$MQTT.>", {}));
   CHECK(client.overlaps_deny("$MQTT.sess.>", {}));
+
+  const PermissionSet listed({.subscribe = {{"$MQTT.>", "lamps.>", "jobs q"}, {"doors.>"}}});
+  CHECK(listed.may_receive("$MQTT.rmsgs.lamps.on", {}));
+  CHECK(listed.may_receive("$MQTT.rmsgs.jobs", "q"));
+  CHECK_FALSE(listed.may_receive("$MQTT.rmsgs.jobs", {}));
+  CHECK_FALSE(listed.may_receive("$MQTT.rmsgs.safe.code", {}));
+  CHECK(
+      PermissionSet({.subscribe = {.allow = {"$MQTT.rmsgs.>"}}}).may_read("$MQTT.rmsgs.safe.code"));
 }
 
 TEST_CASE("the server and JetStream agree on the default reply subjects of a visitor") {

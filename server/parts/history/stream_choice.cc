@@ -181,9 +181,9 @@ EventsRefusal refusal_of_events(Endpoint& client, const std::string& stream) {
 std::shared_ptr<const PermissionSet> limiting_rights(const Endpoint& client,
                                                      std::string_view subject) {
   std::shared_ptr<const PermissionSet> rights = client.rights().shared();
-  if (rights == nullptr || !proto::has_wildcard(subject) || !rights->overlaps_deny(subject, {}))
-    return nullptr;
-  return rights;
+  if (rights == nullptr || !proto::has_wildcard(subject)) return nullptr;
+  const bool may_match_mqtt = rights->hides_mqtt_state() && subject.starts_with("*.");
+  return may_match_mqtt || rights->overlaps_deny(subject, {}) ? rights : nullptr;
 }
 
 js::HistoryQuery query_for(std::string_view subject, std::shared_ptr<const PermissionSet> rights) {
