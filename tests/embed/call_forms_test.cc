@@ -1,10 +1,12 @@
 // Proves that calls work on const and temporary objects, and take headers together with any kind of string.
+// It also covers the small inline functions of the public headers.
 #include <atomic>
 #include <string>
 #include <string_view>
 
 #include "pipit/key_value.h"
 #include "pipit/object_store.h"
+#include "pipit/version.h"
 #include "tests/embed/host.h"
 
 namespace call_forms_test {
@@ -49,5 +51,29 @@ TEST_CASE("request() and respond() take headers and a string") {
   CHECK(host.until([&] { return replies == 3; }));
   CHECK(must(client->request("echo", headers, {}, kHostPatience))->payload.empty());
 }
+
+TEST_CASE("detach() hands the release of a payload to the caller") {
+  int releases = 0;
+  const Payload::Release release = [](void* count) { ++*static_cast<int*>(count); };
+  {
+    Payload payload = Payload::adopt("text", 4, release, &releases);
+    const auto [function, context] = payload.detach();
+    CHECK((function == release && context == &releases && payload.size() == 0));
+  }
+  CHECK(releases == 0);
+}
+
+TEST_CASE("reads_cookies() is true for a cookie of any kind") {
+  CHECK_FALSE(WebsocketOptions().reads_cookies());
+  for (const auto cookie : {&WebsocketOptions::jwt_cookie, &WebsocketOptions::user_cookie,
+                            &WebsocketOptions::pass_cookie, &WebsocketOptions::token_cookie}) {
+    WebsocketOptions options;
+    options.*cookie = "name";
+    CHECK(options.reads_cookies());
+  }
+}
+
+static_assert(PIPIT_VERSION_NUMBER ==
+              PIPIT_VERSION_MAJOR * 10000 + PIPIT_VERSION_MINOR * 100 + PIPIT_VERSION_PATCH);
 
 }  // namespace call_forms_test

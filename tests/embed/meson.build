@@ -53,10 +53,10 @@ if get_option('jetstream')
   endif
   host_tests = executable('host_tests', 'guest_test.cc', 'own_client_test.cc',
     'callback_lifetime_test.cc', 'slow_callbacks_test.cc', 'sync_subscription_test.cc', 'client_queues_test.cc', 'host_options_test.cc',
-    'call_forms_test.cc', 'no_wait_test.cc', 'defaults_test.cc', 'last_events_test.cc', 'suspended_test.cc',
+    'call_forms_test.cc', 'client_fields_test.cc', 'no_wait_test.cc', 'defaults_test.cc', 'last_events_test.cc', 'suspended_test.cc',
     include_directories: build_root, dependencies: [server, test_main, test_support, threads, libuv, tls_client], override_options: light)
   test('the clients of a host', host_tests, args: '--source-file=*/own_client_test.cc', suite: ['fast', 'threads'], timeout: 120)
-  foreach name : ['call_forms', 'callback_lifetime', 'client_queues', 'defaults', 'host_options', 'last_events', 'no_wait', 'slow_callbacks', 'sync_subscription']
+  foreach name : ['call_forms', 'callback_lifetime', 'client_fields', 'client_queues', 'defaults', 'host_options', 'last_events', 'no_wait', 'slow_callbacks', 'sync_subscription']
     test(name.replace('_', ' '), host_tests, args: f'--source-file=*/@name@_test.cc', suite: ['fast', 'threads'], timeout: 120)
   endforeach
   # Not with ThreadSanitizer, which lets no child of a process with threads start one.

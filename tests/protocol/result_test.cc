@@ -50,6 +50,8 @@ TEST_CASE("Result: error codes compare with Errc and std::errc") {
   const std::error_code code = Result<void>(too_late()).error_code();
   CHECK(code == Errc::timeout);
   CHECK((code == std::errc::timed_out));
+  CHECK(code == make_error_code(Errc::timeout));
+  CHECK((code.category() == errc_category() && std::string(code.category().name()) == "pipit"));
   CHECK(code.message() == "timed out");
   Error closed{Errc::closed, 0, "", ""};
   CHECK((closed.error_code() != std::errc::operation_canceled));

@@ -76,6 +76,9 @@ TEST_CASE("job queues: the worker of the manual, and a replay of its dead letter
   const StoredMessage second = good(js.message("DEAD", 2));
   CHECK(good(JetStream::dead_letter(second.headers)).text == "no such address");
   CHECK(good(JetStream::dead_letter(second.headers)).time == letter.time);
+  CHECK(good(JetStream::dead_letter(second.headers)).reason == DeadLetter::Reason::terminated);
+  CHECK(good(js.replay("DEAD", "JOBS", "mail", {.to_seq = 1})).replayed == 0);
+  CHECK(good(js.replay("DEAD", "JOBS", "mail", {.from_seq = 2, .to_seq = 2})).replayed == 1);
 }
 
 }  // namespace job_queues_test

@@ -392,6 +392,7 @@ TEST_CASE("objects: a get follows links, and descriptions of other clients are n
   shelf.describe("two", R"("options":{"link":{"bucket":"shelf","name":"one"}})");
   CHECK(good(shelf.store.get("two")) == "away");
   CHECK(good(shelf.store.info("two")).link_name == "one");
+  CHECK(good(shelf.store.info("one")).link_store == "other");
   good(shelf.store.erase("one"));
   CHECK(good(other.get("far")) == "away");
   check_error(shelf.store.get("two"), Errc::not_found, "link");
