@@ -1,11 +1,9 @@
-// docs/examples/chat, started by its own commands, in Chromium and with the official client. The page of an earlier
-// release, which has the snippets that the manual showed then (tests/released/chat), runs beside it.
+// docs/examples/chat, started by its own commands, in Chromium and with the official client.
 //
 //   node --test-reporter=tap --experimental-websocket chat.test.mjs    in a network of its own, as the example names ports
 //
 // OFFLINE_S keeps the tabs offline for at least so many seconds; without it, until their tokens have expired.
 // With PICTURES=folder it leaves there what the chat looks like.
-import { buildSync } from "esbuild";
 import { deepEqual, equal, match, ok, rejects } from "node:assert/strict";
 import { spawn } from "node:child_process";
 import { once } from "node:events";
@@ -27,9 +25,6 @@ const here = (name) => fileURLToPath(new URL(name, import.meta.url));
 for (const part of ["docs/examples/chat", "server/package/page"])
   cpSync(here(`../../${part}`), join(root, part), { recursive: true, filter: (path) => !/\/(node_modules|streams)$/.test(path) });
 symlinkSync(here("node_modules"), join(folder, "node_modules"));
-cpSync(here("../released/chat/index.html"), join(folder, "public/released/index.html"));
-buildSync({ entryPoints: [here("../released/chat/chat.js")], nodePaths: [here("node_modules")], bundle: true, format: "esm",
-            outfile: join(folder, "public/released/chat.js") });
 const read = (name) => readFileSync(join(folder, name), "utf8");
 // Tokens expire without a leeway. A busy browser may need more than 2 s for its CONNECT.
 writeFileSync(join(folder, "chat.conf"), withStoreLimit(read("chat.conf")).replace("openid {", "timeout: 60\nopenid { leeway: 0")
@@ -101,11 +96,10 @@ const isHere = (...names) => until(`${textsOf("#people b")}.join() === "${names}
 const click = (selector) => until(`${find(selector)} && !${find(selector)}.click()`);
 const kMessages = `[...document.querySelectorAll(".log:not([hidden]) .messages li")]
   .map((row) => row.querySelector("b").textContent.toLowerCase() + ": " + row.querySelector(".text").textContent)`;
-const kReleasedMessages = textsOf("#messages li");
 
-async function shows(expected, list = kMessages) {
-  await until(`${list}.at(-1) === ${JSON.stringify(expected.at(-1))}`);
-  deepEqual(await chromium.evaluate(list), expected);
+async function shows(expected) {
+  await until(`${kMessages}.at(-1) === ${JSON.stringify(expected.at(-1))}`);
+  deepEqual(await chromium.evaluate(kMessages), expected);
 }
 
 async function enter(text) {
@@ -146,7 +140,7 @@ async function look(name) {
 }
 
 const shown = [];
-let ann, released;
+let ann, tabOfBen;
 
 test("visitors see the history, each other, and who types; their text stays text", async () => {
   const markup = `<img src=x onerror="document.title='broken'"> <b>${"wide".repeat(60)}</b>`;
@@ -158,9 +152,7 @@ test("visitors see the history, each other, and who types; their text stays text
   await says("#login-error", /is wrong/);
   await look("welcome");
 
-  released = await chromium.open(`${line.url.replace("ws", "http")}/released/`);
-  await chromium.evaluate(`${find("#name")}.value = "ben"; ${find("#password")}.value = "benben"; ${find("#login")}.requestSubmit()`);
-  await says("#online", /ben/);
+  tabOfBen = await signIn(line.url.replace("ws", "http"), "ben");
   ann = await signIn(line.url.replace("ws", "http"), "ann");
   await isHere("Ann", "Ben");
   await insist(() => as("ben", (nats) => { nats.publish("typing.lobby"); return nats.flush(); }), `${find("#typing")}.textContent === "Ben is typing"`);
@@ -186,8 +178,8 @@ test("the list of rooms has the last message and a mark until it is read, also a
 });
 
 test("tabs show each message once after they were offline, their tokens have expired and the server was killed", async () => {
-  chromium.show(released);
-  await shows(shown, kReleasedMessages);
+  chromium.show(tabOfBen);
+  await shows(shown);
   chromium.show(ann);
   line.cut();
   const back = Date.now() + 1000 * Math.max(process.env.OFFLINE_S ?? 0, kTokenSeconds);
@@ -215,8 +207,8 @@ test("tabs show each message once after they were offline, their tokens have exp
   await look("offline");
   line.heal();
   shown.push(...texts.map((text) => `mia: ${text}`), "ann: written offline");
-  chromium.show(released);
-  await shows(shown, kReleasedMessages);
+  chromium.show(tabOfBen);
+  await shows(shown);
   chromium.show(ann);
   await shows(shown);
   deepEqual(await chromium.evaluate(textsOf(".waiting li")), []);
@@ -283,7 +275,7 @@ test("an invited visitor gets the private room, and stays in the open one", asyn
 });
 
 test("the command ends all that it has started", async () => {
-  for (const tab of [ann, released]) await chromium.go("about:blank", tab);
+  for (const tab of [ann, tabOfBen]) await chromium.go("about:blank", tab);
   const ends = [once(restarted, "exit"), once(run, "exit")];
   restarted.kill("SIGTERM");
   run.kill("SIGCONT");

@@ -11,7 +11,7 @@ import { fileURLToPath } from "node:url";
 import { promisify } from "node:util";
 import { framesOf } from "../../server/package/page/yjs/frames.js";
 import { eventually, kTimeLimitMs, within } from "./deadline.mjs";
-import { compact, editorOf, ReleasedProvider, start, Y } from "./module_editors.mjs";
+import { compact, editorOf, start, Y } from "./module_editors.mjs";
 import { cut, interrupt, kDocuments, kManual } from "./module_world.mjs";
 
 const kInternals = Symbol.for("pipit-page internals"), kHourMs = 3_600_000;
@@ -47,10 +47,10 @@ function changeHistory(pipit, change) {
 }
 
 describe("compact()", { concurrency: 4 }, () => {
-  test("it leaves one state without deleted text, and open, offline and released pages go on", async (t) => {
+  test("it leaves one state without deleted text, and open and offline pages go on", async (t) => {
     const { world, synced, head, backEnd } = await start(t), pipit = await backEnd(), ann = await synced(editorOf("ann"), { snapshotEvery: 3 });
     deepEqual(await compact(pipit, "doc.plan"), { removed: 0, isComplete: true });
-    const ben = await synced(editorOf("ben")), old = await synced(editorOf("old"), { Provider: ReleasedProvider });
+    const ben = await synced(editorOf("ben")), eve = await synced(editorOf("eve"));
     await ann.store(["a secret", ..."one"]);
     await eventually(head);
     await ben.shows("a secretone");
@@ -66,16 +66,16 @@ describe("compact()", { concurrency: 4 }, () => {
     deepEqual([await world.stored("EDITS"), await world.stored("SNAPSHOTS"), (await storedBytes(pipit)).includes("secret")], [2, 0, false]);
     deepEqual([await compact(pipit, "doc.plan"), await world.stored("EDITS")], [{ removed: 0, isComplete: true }, 2]);
     ben.line.heal();
-    const later = [await synced(editorOf("cy")), await synced(editorOf("dan"), { Provider: ReleasedProvider })];
-    for (const editor of [ann, ben, old, ...later]) await editor.shows("one two");
+    const later = [await synced(editorOf("cy")), await synced(editorOf("dan"))];
+    for (const editor of [ann, ben, eve, ...later]) await editor.shows("one two");
 
     // Ann's check for a purge finds nothing missing, so she does not load again.
     let hasChecked = false;
     changeHistory(ann.pipit, (batch) => { hasChecked = true; return batch; });
     await ann.store("!");
     await eventually(() => hasChecked);
-    await old.shows("one two!");
-    deepEqual([ann.events, errorsOf(ann, ben, old, ...later)], [["connecting", "connected", true], []]);
+    await eve.shows("one two!");
+    deepEqual([ann.events, errorsOf(ann, ben, eve, ...later)], [["connecting", "connected", true], []]);
   });
 
   test("it keeps updates whose predecessors are missing, ignores a false snapshot, and can keep deleted text", async (t) => {

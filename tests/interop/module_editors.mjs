@@ -2,16 +2,16 @@
 import { eventually } from "./deadline.mjs";
 import { importPackage, kDocuments, World } from "./module_world.mjs";
 
-export const { compact, Pipit, PipitProvider, ReleasedProvider, Y } = await importPackage();
+export const { compact, Pipit, PipitProvider, Y } = await importPackage();
 export const editorOf = (sub) => ({ sub, reads: ["plan"], edits: ["plan"] });
 
 export async function start(t, config = kDocuments) {
   const world = await World.start(t, config);
   // An editor with a line of its own. `emit` sends it an event of the window.
-  async function open(claims, { doc = new Y.Doc(), storage = null, Provider = PipitProvider, subject = "doc.plan", server, login, nats, ...options } = {}) {
+  async function open(claims, { doc = new Y.Doc(), storage = null, subject = "doc.plan", server, login, nats, ...options } = {}) {
     const line = await world.lineTo(server), pipit = await world.page(Pipit, claims, { servers: line.url, storage, nats, ...login && { login } }), window = new EventTarget();
     globalThis.addEventListener = window.addEventListener.bind(window);
-    const provider = new Provider(pipit, subject, doc, options), text = doc.getText(), errors = [], events = [];
+    const provider = new PipitProvider(pipit, subject, doc, options), text = doc.getText(), errors = [], events = [];
     delete globalThis.addEventListener;
     world.own(doc, () => doc.destroy());
     provider.on("connection-error", (error) => errors.push(error.message));

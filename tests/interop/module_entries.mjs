@@ -3,5 +3,4 @@ export { timesOf } from "../../server/package/page/core/token.js";
 export { Latest } from "../../server/package/page/latest/latest.js";
 export { Pipit, subjectToken } from "../../server/package/page/pipit.js";
 export { compact, PipitProvider } from "../../server/package/page/yjs/provider.js";
-export { PipitProvider as ReleasedProvider } from "../released/provider/provider.js";
 export * as Y from "yjs";

@@ -11,11 +11,10 @@ import { test } from "node:test";
 import { setImmediate as yieldOnce, setTimeout as sleep } from "node:timers/promises";
 import { Assembler, keyOf } from "../../server/package/page/yjs/frames.js";
 import { eventually, within } from "./deadline.mjs";
-import { compact, editorOf, PipitProvider, ReleasedProvider, start, Y } from "./module_editors.mjs";
+import { compact, editorOf, start, Y } from "./module_editors.mjs";
 import { expireToken, MemoryStorage, RotatingLogins } from "./module_world.mjs";
 
 const [firstSeed = 1, lastSeed = process.argv[2] ? firstSeed : 2, steps = 150] = process.argv.slice(2).map(Number);
-const Provider = process.env.RELEASED_PROVIDER ? ReleasedProvider : PipitProvider;  // which shows that the test finds losses
 
 // A snapshot lacks a part if it was written while compact() purged.
 const isUnexpected = (error) => !/maximum bytes exceeded|Permissions Violation|quota|snapshot: A part of it is missing/.test(error);
@@ -53,7 +52,7 @@ async function run(t, seed) {
     const doc = new Y.Doc();
     if (user.database) Y.applyUpdate(doc, user.database);
     const nats = { timeout: 10_000 };  // the SDK's default; a cut during a handshake costs this long
-    const page = await open(user.isKnown ? null : editorOf(user.name), { doc, Provider, login: logins.login, nats, storage: user.storage, snapshotEvery: user.snapshotEvery });
+    const page = await open(user.isKnown ? null : editorOf(user.name), { doc, login: logins.login, nats, storage: user.storage, snapshotEvery: user.snapshotEvery });
     const note = () => { if (page.provider.saved && !page.isGone) for (const name of namesOf(doc)) saved.add(name); };
     page.provider.on("saved", note);
     user.isKnown = true;

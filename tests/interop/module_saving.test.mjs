@@ -5,7 +5,7 @@ import { deepEqual, equal, match, ok } from "node:assert/strict";
 import { randomBytes, randomUUID } from "node:crypto";
 import { describe, test } from "node:test";
 import { eventually } from "./deadline.mjs";
-import { compact, editorOf, Pipit, ReleasedProvider, start, Y } from "./module_editors.mjs";
+import { compact, editorOf, Pipit, start, Y } from "./module_editors.mjs";
 import { cut, expireToken, kDocuments, kWorkspaces, MemoryStorage, RotatingLogins } from "./module_world.mjs";
 
 const noise = (length) => randomBytes(length).toString("base64").slice(0, length);
@@ -249,18 +249,15 @@ describe("saving documents", { concurrency: 4 }, () => {
     equal(await world.stored("EDITS"), 5);
   });
 
-  test("the released provider edits beside this one, and its unsent edits arrive", async (t) => {
-    const { open, synced, head } = await start(t), storage = new MemoryStorage(), options = { snapshotEvery: 5 };
-    const old = await synced(editorOf("old"), { Provider: ReleasedProvider, storage, snapshotEvery: 1e6 }), ann = await synced(editorOf("ann"), options);
-    await Promise.all([old.store([noise(70_000), ..."old"]), ann.store([noise(70_000), ..."new ones"])]);
-    await eventually(head);
-    await cut(old.line, old.pipit);
-    old.type("unsent");
-    reload(old);
-    const again = await open(null, { storage }), other = await synced(editorOf("other"), { Provider: ReleasedProvider });
-    await eventually(() => again.provider.synced && again.provider.saved && ann.text.length === 140_017);
-    for (const editor of [again, other]) await editor.shows(ann.text.toString());
-    deepEqual([ann, again, other].flatMap(({ errors }) => errors), []);
+  test("an unsent edit that the provider of 0.2.0 has left in the storage arrives", async (t) => {
+    const { open, synced } = await start(t), id = "6635616ce3010238fd9b1f0b87eb2e93", time = 1799142448068;
+    const unsent = { id, owner: "login#ann", subject: "doc.plan.edits", text: "", time, checked: time, since: time - 60_000, isUnordered: true,
+                     base64: "AAEBjvaMyw8ABAEABnVuc2VudAA=" };
+    const storage = new MemoryStorage([[`pipit waiting-bytes ${id}`, JSON.stringify(unsent)]]);
+    const ben = await synced(editorOf("ben")), ann = await open(editorOf("ann"), { storage });
+    for (const editor of [ann, ben]) await editor.shows("unsent");
+    await eventually(() => ann.provider.saved && !storage.has(`pipit waiting-bytes ${id}`));
+    deepEqual([ann, ben].flatMap(({ errors }) => errors), []);
   });
 
   test("a token may name 500 documents; one with more is reported, and a shorter one helps", async (t) => {
