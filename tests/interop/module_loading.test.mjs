@@ -1,7 +1,7 @@
 // A feed or Latest that reports "loaded" lacks nothing, even if messages are overwritten during the load. The pages run in Node.
 //
 //   node --test-reporter=tap --experimental-websocket module_loading.test.mjs
-import { deepEqual, equal } from "node:assert/strict";
+import { deepEqual, equal, match, ok } from "node:assert/strict";
 import { describe, test } from "node:test";
 import { eventually, kTimeLimitMs, within } from "./deadline.mjs";
 import { kAuthorization, kRooms } from "./module_site.mjs";
@@ -70,13 +70,25 @@ describe("complete loads", { concurrency: 3 }, () => {
     equal(latest.isLoaded, true);
   });
 
-  // Like Pipit 0.3.0, the server then finds the suffix malformed, and does not announce markers.
-  for (const options of [undefined, kWithoutRequests]) test(`a server without markers still works, ${options ? "without" : "with"} requests`, async (t) => {
-    const page = await (await start(t, 1)).visit(options), { nats } = page, { subscribe } = nats, requestMany = nats.requestMany.bind(nats), subjects = [];
-    nats.subscribe = (subject, more) => subjects.push(subject) && subscribe(subject.replace("+mark", "+unknown"), more);
-    if (!options) nats.requestMany = async (...values) => {
-      for await (const reply of await requestMany(...values)) return [{ json: () => ({ ...reply.json(), marks: undefined }) }];
-    };
-    deepEqual([await load(page), subjects.length, page.errors], [1, options ? 2 : 1, []]);
+  test("a feed that stays behind for 5 s says so once, and is loaded only by the marker", async (t) => {
+    const { write, visit } = await start(t, 1), ann = await visit(), { nats } = ann, { subscribe } = nats, events = [];
+    let passMarker;
+    nats.subscribe = (subject, { callback }) => subscribe(subject, { callback: (error, message) => {
+      if (message.headers.code) passMarker = () => callback(error, message);
+      else callback(error, message);
+    } });
+    const begin = performance.now();
+    ann.follow("chat.*", { after: 0, onMessage() {}, onBehind: () => events.push("behind"), onLoaded: () => events.push("loaded") });
+    await eventually(async () => await write() && events.length > 0);
+    ok(performance.now() - begin >= 5000);
+    await write();
+    passMarker();
+    deepEqual(events, ["behind", "loaded"]);
+  });
+
+  test("a forbidden feed with `since` reports the permission, and nothing about the server", async (t) => {
+    const reader = await (await start(t, 1)).visit(kWithoutRequests);
+    const error = await within(new Promise((onRefusal) => { reader.follow("secret", { since: 1, onMessage() {}, onError() {}, onRefusal }); }), "the refusal");
+    match(error.message, /^Permissions Violation for Subscription to "[^"]*"'?$/);
   });
 });

@@ -1,5 +1,5 @@
-// In Chromium, the browser SDKs of 0.4.0 to 0.6.0 work with this server, and this SDK works with their servers.
-// It needs $OLD_PIPIT, $PIPIT_0_4 and the git history.
+// In Chromium, the browser SDKs of 0.4.0 to 0.6.0 work with this server, and this SDK works with the previous server.
+// It needs $OLD_PIPIT and the git history.
 //
 //   node --test-reporter=tap module_released.test.mjs
 import { deepEqual, equal } from "node:assert/strict";
@@ -14,21 +14,19 @@ import { kAuthorization, kRooms, Site } from "./module_site.mjs";
 
 const kReleases = { "0.4.0": "b2108868", "0.5.0": "0cfe4b9d", "0.6.0": "05920178" }, kVisitor = "tests/interop/module_visitor.mjs";
 const skip = !process.env.OLD_PIPIT && "OLD_PIPIT is not set";
-const needsOldest = { skip: !process.env.PIPIT_0_4 && "PIPIT_0_4 is not set" };
 
-// Returns a tab that has sent and received messages across a restart of its server.
-async function chat(t, { script, program, options = {} }) {
+// A tab sends and receives messages across a restart of its server.
+async function chat(t, { script, program }) {
   const own = (thing) => { t.after(() => thing.close()); return thing; };
   const jetstream = 'streams: [ { name: CHAT, subjects: ["chat.*"] } ]';
   const broker = own(await Broker.start({ program, jetstream, more: kRooms, authorization: kAuthorization }));
   const tab = await own(await Site.start(script)).open(own(await Chromium.start()));
   await tab.run((servers) => (globalThis.visitor = new Visitor({ servers })).pipit.signIn({ name: "ann" }), broker.websocketUrl);
-  equal(await tab.run((given) => visitor.pipit.send("chat.lobby", "one", given), options), 1);
+  equal(await tab.run(() => visitor.pipit.send("chat.lobby", "one")), 1);
   await broker.restart();
   equal(await tab.run(() => visitor.pipit.send("chat.lobby", "two")), 2);
   await tab.until(() => visitor.isLoaded && visitor.shown.length > 1 && visitor.people?.length === 1);
   deepEqual(await tab.run(() => [visitor.shown, visitor.errors]), [["ann: one", "ann: two"], []]);
-  return tab;
 }
 
 async function chatWithSdkOf(t, commit) {
@@ -43,10 +41,3 @@ for (const [version, commit] of Object.entries(kReleases))
   test(`the SDK of ${version} works with this server`, { skip }, (t) => chatWithSdkOf(t, commit));
 
 test("this SDK works with the previous release's server", { skip }, (t) => chat(t, { program: process.env.OLD_PIPIT }));
-
-test("with the server of 0.4.0, headers and deadlines work, and `since` is reported", needsOldest, async (t) => {
-  const tab = await chat(t, { program: process.env.PIPIT_0_4, options: { headers: { Room: "hall" }, deadline: Date.now() + 3_600_000 } });
-  await tab.run(() => { visitor.pipit.follow("chat.lobby", { since: 1, onMessage: ({ text }) => visitor.errors.push(text) }); });
-  await tab.until(() => visitor.errors.length > 0);
-  deepEqual(await tab.run(() => visitor.errors), ["The option `since` needs a server newer than 0.4.0."]);
-});

@@ -124,7 +124,6 @@ export interface FollowOptions {
   /**
    * Begins with the messages that were stored from this time on, by the server's clock; a number is in Unix milliseconds. If there
    * are none, it begins with the next message. It replaces `last`, excludes `after`, and also applies after `onReset`.
-   * With a server up to 0.4.0, the feed reports an error and delivers nothing.
    */
   since?: Date | number;
   /** If the page has missed more than this many messages when it reconnects, `onReset` is called, and the `last` ones follow. */
@@ -133,7 +132,7 @@ export interface FollowOptions {
   onMessage: (message: StoredMessage) => unknown;
   /**
    * The stored messages have been passed to `onMessage`, if there are any. If the stream has replaced a message during the load, its
-   * replacement has been passed, too; that needs a server newer than 0.3.0.
+   * replacement has been passed, too.
    */
   onLoaded?: () => unknown;
   /**
@@ -148,7 +147,7 @@ export interface FollowOptions {
   onReset?: () => unknown;
   /**
    * The server has refused the history or the subscription, or has no such stream yet. The feed keeps trying where that can help.
-   * Without this handler, a refused subscription, a missing stream and an unsupported option go to the `onError` of `Options`.
+   * Without this handler, a refused subscription and a missing stream go to the `onError` of `Options`.
    */
   onError?: (error: unknown) => unknown;
   /** Gets the error when the server's refusal of the subscription is final, and undefined when that refusal no longer applies. */

@@ -92,13 +92,12 @@ export class Gate {
   /**
    * Handles a refused subscription. Resolves with true when the reader should start again.
    * @param {Error} error @param {Session} session @param {StoredLogin | undefined} login @param {() => boolean} isCurrent
-   * @param {string} hint Appended to the error.
    */
-  async refused(error, session, login, isCurrent, hint = "") {
+  async refused(error, session, login, isCurrent) {
     if (!await this.mayRetry(error, session, login) && isCurrent()) {
       const reason = reasonOf(error);
       if (!this.error || reason !== this.#reason) {
-        this.#access.explain(error).message += hint;
+        this.#access.explain(error);
         this.#reason = reason;
         this.#changed(this.error = error);
       }

@@ -142,10 +142,10 @@ export class EditQueue {
   }
 
   /**
-   * Registers a provider, and returns the function that removes it. Separately bundled providers of 0.3.0 call this, too.
+   * Registers a provider, and returns the function that removes it.
    * @param {string} subject @param {Provider["refused"]} refused @param {Provider["keepEdits"]} keepEdits
    */
-  onRefusal(subject, refused, keepEdits = () => {}) {
+  onRefusal(subject, refused, keepEdits) {
     const provider = { subject, refused, keepEdits };
     this.#providers.add(provider);
     for (const update of this.#updates.values()) if (update.subject === subject) update.isForbidden = false;

@@ -1,7 +1,7 @@
 // History: a feed, and its position in the stream.
 //
 // During a load, the stream may replace a message that the feed has not reached by a newer one. So reaching the sequence that was the
-// last at the start proves nothing, and the feed waits for the server's caught-up marker. Servers up to 0.3.0 send no marker.
+// last at the start proves nothing, and the feed waits for the server's caught-up marker.
 /** @import { Msg } from "@nats-io/nats-core" */
 /** @import { FollowOptions, StoredMessage } from "../types.js" */
 /** @import { Access } from "./access.js" */
@@ -16,7 +16,6 @@ import { backoffMs } from "./timing.js";
 
 const kMinQuietMs = 1000, kMaxQuietMs = 16_000;
 const kCaughtUpStatus = 204, kBehindAfterMs = 5000;
-const kSinceUnsupported = "The option `since` needs a server newer than 0.4.0.";
 
 /** @implements {Reader} */
 export class History {
@@ -34,7 +33,6 @@ export class History {
   #end = 0;  // the last stored sequence when the load began; Infinity: the server has not told it yet
   #expected = 0;  // the first sequence that a load has found and the feed should deliver; 0: none
   #hasPendingGap = false;  // the marker had a gap after #since, which the first message reports
-  /** @type {boolean | undefined} */ #serverMarks;  // undefined: no request has succeeded in this session
   /** @type {number | undefined} */ #behindAt;  // when `onBehind` is due
   #isLoaded = false;
 
@@ -61,7 +59,6 @@ export class History {
    */
   async resume(session) {
     this.#session = session;
-    this.#serverMarks = undefined;
     const turn = ++this.#turn, isCurrent = () => turn === this.#turn && session.isOpen;
     for (let failures = 0; isCurrent(); await session.sleep(backoffMs(failures++))) {
       const { login } = session;
@@ -73,7 +70,6 @@ export class History {
         if (isCurrent() && !this.#isLoaded) {
           if (codeOf(error) === 429 || codeOf(error) === 503) continue;  // only an answer can tell when the feed is loaded
           if (this.#after !== undefined && (codeOf(error) === 500 || error instanceof TimeoutError)) this.#end ||= Infinity;
-          if (textOf(error) === kSinceUnsupported) return this.#report(error);
           // The subscription reports the other lasting causes, but waits silently for a missing stream.
           if (textOf(error).startsWith("there is no such stream"))
             this.#report(Object.assign(new Error(`"${this.subject}" has no history, because ${textOf(error)}`), { code: 404 }));
@@ -152,15 +148,13 @@ export class History {
     if (!isCurrent()) return;
     if (this.#position && batch.stream !== this.#position.stream) return this.#restart();
     const newest = batch.messages.at(-1);
-    if (startsAtTime && !batch.times) throw new Error(kSinceUnsupported);
     this.#end = newest?.seq ?? 0;
-    this.#serverMarks = batch.marks;
     if (startsAtTime) {
       if (Number(newest?.time) >= Number(this.#since)) this.#expected ||= this.#end;
       return;
     }
     // The copy of a front-end server may lag, so only the marker or an empty answer can end a load that has begun.
-    const awaitsMark = this.#position !== undefined && batch.marks && newest !== undefined;
+    const awaitsMark = this.#position !== undefined && newest !== undefined;
     if (!this.#position) this.more = after === undefined ? batch.more : after > 0 && newest !== undefined;
     const position = this.#position ??= { stream: batch.stream, oldest: 0, newest: after ?? 0, time: newest?.time.getTime() ?? 0 };
     this.#expected ||= this.#end;
@@ -204,7 +198,6 @@ export class History {
 
   /** Called for each message from #end on, until the feed is loaded. */
   #passedEnd() {
-    if (this.#serverMarks === false) return this.#reportLoaded();
     this.#behindAt ??= performance.now() + kBehindAfterMs;
     if (performance.now() < this.#behindAt) return;
     this.#behindAt = Infinity;
@@ -227,23 +220,13 @@ export class History {
 
   /** @param {Session} session */
   #subscribe(session) {
-    const wantsMark = () => !this.#isLoaded && this.#serverMarks !== false;
     const subject = () => {
       const after = this.#position?.newest ?? this.#after ?? (this.#since === undefined ? undefined : `${this.#since}ms`);
-      return `$PIPIT.${after === undefined ? `LAST.${this.#options.last}` : `AFTER.${after}`}${wantsMark() ? "+mark" : ""}.${this.subject}`;
+      return `$PIPIT.${after === undefined ? `LAST.${this.#options.last}` : `AFTER.${after}`}${this.#isLoaded ? "" : "+mark"}.${this.subject}`;
     };
     const turn = this.#turn;
     const refused = async (/** @type {Error} */ error, /** @type {StoredLogin | undefined} */ login) => {
-      // An older server finds the number malformed, and gives a user with restricted permissions no reason.
-      const mayBeOlder = wantsMark() && !this.#serverMarks && /("|: a number or the subject is missing)'?$/.test(error.message);
-      const startsAtTime = !this.#position && this.#since !== undefined;
-      const isOutdated = isForbidden(error) && login !== session.login;  // without the marker, a feed that is now permitted could not load
-      if (mayBeOlder && !startsAtTime && !isOutdated) {
-        this.#serverMarks = false;
-        this.#subscribe(session);
-      } else if (await this.gate.refused(error, session, login, () => turn === this.#turn, mayBeOlder ? ` (${kSinceUnsupported})` : "")) {
-        this.resume(session);
-      }
+      if (await this.gate.refused(error, session, login, () => turn === this.#turn)) this.resume(session);
     };
     this.#unsubscribe?.();
     this.#unsubscribe = session.subscribe(subject, (message) => this.#receive(session, message), refused, this.gate);

@@ -97,7 +97,7 @@ async function readNewest(session, subject, last) {
   if (last === undefined) return session.before(subject, kEnd - 1, 50);  // a front-end server first catches up with its hub
   const batch = await session.before(subject, last + 1, 50);
   if (batch.messages.at(-1)?.seq === last || (!batch.partial && batch.through >= last)) return batch;
-  // Without `through`, only a later message shows that the stream has removed this one.
+  // If the search has not reached it, only a later message shows that the stream has removed this one.
   const later = await session.before(subject, kEnd, 50);
   if (!later.partial && Number(later.messages.at(-1)?.seq) >= last) return later;
   throw new Error("The server's copy of the history is behind.");

@@ -13,8 +13,8 @@ const kHistoryRequests = 8;  // at a time; the server refuses more than 16
 /**
  * @typedef {<A extends unknown[]>(handler: ((...values: A) => unknown) | undefined, ...values: A) => void} Call Calls the page.
  * @typedef {{ resume(session: Session): void, suspend?(): void, reset?(): void, stop(): void, subject?: string, gate: Gate }} Reader
- * @typedef {{ stream: string, messages: StoredMessage[], more: boolean, partial: boolean, marks: boolean, times: boolean, through: number }} Batch
- *   `through` is the last sequence that the server has searched. Servers up to 0.5.0 leave it 0.
+ * @typedef {{ stream: string, messages: StoredMessage[], more: boolean, partial: boolean, through: number }} Batch
+ *   `through` is the last sequence that the server has searched.
  */
 
 export class Session {
@@ -218,7 +218,7 @@ export class Session {
       .catch((error) => textOf(error).startsWith("the permissions have changed") ? ask() : Promise.reject(error));
     const asked = Promise.resolve(this.#historyTurns.shift()).then(ask);
     this.#historyTurns.push(asked.catch(() => {}));
-    const { stream, messages, more, partial = false, marks = false, times = false, through = 0 } = await asked;
-    return { stream, messages: messages.map(storedMessageOf), more, partial, marks, times, through };
+    const { stream, messages, more, partial = false, through } = await asked;
+    return { stream, messages: messages.map(storedMessageOf), more, partial, through };
   }
 }

@@ -68,7 +68,6 @@ export class Latest {
       },
       reset: () => this.#reset(),
       onRefusal: (error) => {
-        if (error?.message.includes("a number or the subject is missing")) error.message += " (`Latest` needs a server newer than 0.7.0.)";
         this.#error = error;
         this.#notify([]);
       },
