@@ -465,9 +465,7 @@ Result<store::Ticket> Consumer::write_notes(Save what, bool is_awaited) {
     return store::Ticket{0};
   }
   const bool is_synced = jobs_ && jobs_->wants_sync();
-  // Earlier releases drop a consumer that has Jobs records, so an idle consumer is stored without them.
-  const bool changes_version =
-      notes_.has_jobs ? jobs_->is_empty() && state_.pending().empty() : !job_changes.empty();
+  const bool changes_version = !notes_.has_jobs && !job_changes.empty();
   const bool is_whole =
       what != Save::changes || state_.forgotten() > kForgottenMost || changes_version;
   if (!state_.has_changed() && job_changes.empty() && !is_whole && !is_awaited && !is_synced)

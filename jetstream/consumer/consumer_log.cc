@@ -18,7 +18,7 @@ constexpr char kWhole = 'S', kChanges = 'N', kForgotten = 'X';
 constexpr char kUnnumbered = 'D';
 // These bytes mark a state or a change in which Jobs records precede the DeliveryState's data.
 constexpr char kJobsVersion = 5, kJobsChanges = 'j';
-// Notes about all consumers. No consumer can have these names, so earlier releases ignore the notes.
+// Notes about all consumers. No consumer can have these names.
 constexpr std::string_view kSummarySubject = ".summary", kCleanedSubject = ".cleaned";
 constexpr std::string_view kReleasedSubject = ".released", kDeletingSubject = ".deleting";
 constexpr char kSummary = 'A', kCleaned = 'C', kReleaseNote = 'R';

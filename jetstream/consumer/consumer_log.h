@@ -35,10 +35,9 @@ class ConsumerLog {
 
   // The position of one consumer's notes in the internal stream.
   struct Chain {
-    uint64_t whole = 0;    // the sequence of the latest whole state; 0: none
-    uint64_t changes = 0;  // the number of notes after it
-    bool has_jobs =
-        false;  // it has the version that Jobs needs, which earlier releases cannot read
+    uint64_t whole = 0;     // the sequence of the latest whole state; 0: none
+    uint64_t changes = 0;   // the number of notes after it
+    bool has_jobs = false;  // the whole state has the version that Jobs needs
   };
   // Stores the whole state. It removes only the notes before the previous whole state, because a
   // power failure may lose an unsynced note and keep a later removal. `proven_from`, `lasts_through`: as in

@@ -126,12 +126,11 @@ bool Jobs::is_empty() const {
 
 std::string Jobs::take_changes() {
   settle();
-  std::string records, newer = std::exchange(changes_, {});
+  std::string records = std::exchange(changes_, {});
   dying_.take_changes(records);
-  terminated_.take_changes(newer);
-  replays_.take_changes(newer);
-  if (keys_) keys_->take_changes(records, newer);
-  PendingDeadLetters::wrap(records, newer);
+  terminated_.take_changes(records);
+  replays_.take_changes(records);
+  if (keys_) keys_->take_changes(records);
   return records;
 }
 

@@ -59,14 +59,13 @@ void Jobs::write_expectation(std::string& out) const {
 }
 
 std::string Jobs::encode() const {
-  std::string records, newer;
+  std::string records;
   dying_.encode(records);
-  replays_.encode(newer);
-  if (keys_) keys_->encode(records, newer);
-  terminated_.encode(newer);
-  for (const auto& [seq, deliveries] : delayed_) write_delay(newer, seq, deliveries);
-  if (stores_expectation()) write_expectation(newer);
-  PendingDeadLetters::wrap(records, newer);
+  replays_.encode(records);
+  terminated_.encode(records);
+  for (const auto& [seq, deliveries] : delayed_) write_delay(records, seq, deliveries);
+  if (stores_expectation()) write_expectation(records);
+  if (keys_) keys_->encode(records);
   return records;
 }
 

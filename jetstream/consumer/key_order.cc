@@ -286,20 +286,20 @@ void KeyOrder::write(std::string& out, const Entry& entry) const {
   put_text(out, key.prefix);
 }
 
-void KeyOrder::encode(std::string& out, std::string& newer) const {
+void KeyOrder::encode(std::string& out) const {
   for (const Entry& entry : keys_)
     if (entry.second.held > 0) write(out, entry);
-  for (const auto& [seq, until] : lingering_) write_lingering(newer, seq, until);
+  for (const auto& [seq, until] : lingering_) write_lingering(out, seq, until);
 }
 
-void KeyOrder::take_changes(std::string& out, std::string& newer) {
+void KeyOrder::take_changes(std::string& out) {
   for (Entry* const entry : changed_) {
     write(out, *entry);
     entry->second.has_changed = false;
     if (!entry->second.is_active()) update(*entry);
   }
   changed_.clear();
-  newer += std::exchange(linger_changes_, {});
+  out += std::exchange(linger_changes_, {});
 }
 
 void KeyOrder::apply_lingering(VarintReader& reader, int64_t ahead_ns) {

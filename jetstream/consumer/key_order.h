@@ -88,10 +88,10 @@ class KeyOrder {
   // Damage has destroyed the messages after `last_seq`.
   void roll_back(uint64_t last_seq);
 
-  // As in PendingDeadLetters; `newer` is for its wrap(). apply() returns false for a kind of record that is not its own.
+  // As in PendingDeadLetters. apply() returns false for a kind of record that is not its own.
   // `ahead_ns` as in DeliveryState::use_clock().
-  void encode(std::string& out, std::string& newer) const;
-  void take_changes(std::string& out, std::string& newer);
+  void encode(std::string& out) const;
+  void take_changes(std::string& out);
   bool apply(char kind, VarintReader& reader, int64_t ahead_ns);
 
  private:

@@ -101,8 +101,4 @@ void PendingDeadLetters::apply(VarintReader& reader) {
   if (reader.ok()) put(std::move(death));
 }
 
-void PendingDeadLetters::wrap(std::string& out, std::string_view newer) {
-  if (!newer.empty()) write_death(out, {.number = 1, .text = std::string(newer)});
-}
-
 }  // namespace pipit::js

@@ -49,11 +49,9 @@ class PendingDeadLetters {
   // encode() appends records for all jobs, and take_changes() for the changes since its last call.
   void encode(std::string& out) const;
   void take_changes(std::string& out) { out += std::exchange(changes_, {}); }
-  // Applies one record, whose first byte (kRecord) the caller has consumed.
+  // Applies one record, whose first byte (kRecord) the caller has consumed. Stores may hold a death of the sequence 0, whose
+  // text consists of other records. It leaves the reader at the first of them.
   void apply(VarintReader& reader);
-  // 63a3ef68 stops reading at a record that it does not know, and would then delete held jobs as done. It ignores a death of
-  // the sequence 0, so this appends newer records as the text of one. apply() leaves the reader at the first of them.
-  static void wrap(std::string& out, std::string_view newer);
 
  private:
   using Place = std::pair<Death::Kind, uint64_t>;  // the kind and Death::number

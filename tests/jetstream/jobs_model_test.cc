@@ -339,29 +339,5 @@ TEST_CASE("job queues sync a dead letter also in a store that is synced by an in
   }
 }
 
-TEST_CASE("job queues leave a state that earlier releases read once they are idle") {
-  sim::SimVfs vfs{1};
-  sim::SimClock clock;
-  Plan plan;
-  plan.consumer.metadata.emplace(kParallelKeysKey, "subject");
-  Server server(vfs, clock, plan);
-  const auto has_job_records = [&server] {
-    server.settle();
-    return !ConsumerLog(*server.files, server.queue->consumers->find("c")->notes())
-                .recover()
-                .at(0)
-                .jobs.empty();
-  };
-  for (int i = 0; i < 2; ++i) server.stream().receive({"q.a", {}, {}, "job"});
-  server.pull(3, R"("expires":1000000000)");
-  CHECK(has_job_records());
-  for (const std::string_view word : {"+ACK", "+TERM"}) {
-    server.consumers().receive({std::string(server.clients.heard.back().reply), {}, {}, word});
-    server.settle();
-  }
-  CHECK(server.count(server.receiver) == 1);
-  CHECK_FALSE(has_job_records());
-}
-
 }  // namespace
 }  // namespace pipit::js::jobs_test

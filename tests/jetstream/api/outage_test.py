@@ -8,7 +8,6 @@ import json
 import signal
 import sys
 from functools import partial
-from pathlib import Path
 
 from tests.jetstream.api.backup_test import take_backup
 from tests.jetstream.api.jobs_test import (
@@ -342,17 +341,6 @@ def an_update_leaves_running_delays(server, client):
     equal(names(client.fetch(1, wait=True)), ["short"])
 
 
-def newer_records_lie_where_63a3ef68_skips_them(server, client):
-    """That build stops reading at an unknown record, and then deletes held jobs. See INTERNAL_STREAMS.md."""
-    client.queue()
-    client.consumer(metadata={DELAYS: "1h"})
-    client.fill("a")
-    client.end(client.fetch(), "-NAK")
-    server.stop(signal.SIGTERM)
-    delay = b"w\x01\x01"
-    check(any(b"d\x00\x01\x00\x00\x03" + delay in path.read_bytes() for path in Path(server.folder).rglob("*") if path.is_file()))
-
-
 def keys_at_the_end_of_their_subjects_share_a_scan(server, client):
     """Each key holds more jobs than it knows the sequences of."""
     keys, count = 12, 12 * 140
@@ -388,7 +376,7 @@ CASES = [(terminated_jobs_outlive_their_receiver,), (dying_jobs_block_nothing_an
          (a_job_is_replayed_to_a_hub_with_a_lower_max_payload,),
          (letters_of_a_former_receiver_can_be_replayed,), (failed_replays_of_a_former_receiver_leave_room_for_others,),
          (a_job_in_work_keeps_its_key_without_its_message,),
-         (an_update_leaves_running_delays,), (newer_records_lie_where_63a3ef68_skips_them,),
+         (an_update_leaves_running_delays,),
          (keys_at_the_end_of_their_subjects_share_a_scan,)]
 
 if __name__ == "__main__":
