@@ -151,11 +151,10 @@ void InboundLeafLink::on_connect(std::string_view json) {
 }
 
 // With fewer permissions, messages in flight would be violations. nats-server accepts new rules,
-// but does not announce subscriptions that the old rules suppressed. Earlier Pipit releases accept
-// no new rules. The rules of a link with `allow_responses` never change in place.
+// but does not announce subscriptions that the old rules suppressed. The rules of a link with
+// `allow_responses` never change in place.
 bool InboundLeafLink::can_change_to(const Permissions& now) const {
-  const bool is_obeyed = connect_.takes_new_rules ||
-                         (!connect_.knows_senders && now.subscribe == permissions_.subscribe);
+  const bool is_obeyed = connect_.takes_new_rules || now.subscribe == permissions_.subscribe;
   return is_obeyed && !connect_.is_hub && now.max_responses == 0 &&
          permissions_.max_responses == 0 && allows_no_less(taken_by(now), taken_by(permissions_)) &&
          allows_no_less(now.subscribe, permissions_.subscribe);
