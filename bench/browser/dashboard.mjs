@@ -57,6 +57,8 @@ async function slowLink(url) {
 async function measure(browser, server, seconds) {
   const watch = (/** @type {string} */ url, way = server.isGenuine ? "bucket" : "latest") =>
     browser.evaluate(`watchPrices("${url}", "${way}", ${kPrices}, ${1000 * seconds})`);
+  const stopFirst = publishPrices(server, kCalmRate);
+  await watch(server.url).finally(stopFirst);  // the bucket fills, and the browser compiles the client
   const link = await slowLink(server.url), stopBusy = publishPrices(server, kBusyRate);
   await sleep(1000);
   let rate = 0;
@@ -71,7 +73,6 @@ async function measure(browser, server, seconds) {
     return [browserMs, serverMs].map((ms) => (1000 * ms / updates).toFixed(1));
   }
   try {
-    await watch(server.url);  // the browser compiles the client
     return [loadMs === null ? `over ${seconds}` : (loadMs / 1000).toFixed(1), (oldestMs / 1000).toFixed(1),
             (seconds * kPrices / shown).toFixed(1), rate.toFixed(0),
             ...await cpuPerUpdate(), ...server.isGenuine ? ["", ""] : await cpuPerUpdate("follow")];

@@ -45,24 +45,34 @@ async function run(url, name, amount) {
   await nats.flush();
 }
 
+/**
+ * Shows the changed prices ten times a second, and returns the function that disconnects.
+ * @param {Pipit} pipit @param {Set<string>} changed @param {() => ReadonlyMap<string, { text: string }>} read
+ * @param {(key: string, text: string) => void} show
+ */
+function draw(pipit, changed, read, show) {
+  const timer = setInterval(() => {
+    const values = read();
+    for (const subject of changed) show(subject, values.get(subject)?.text ?? "0");
+    changed.clear();
+  }, kDrawEveryMs);
+  return () => { clearInterval(timer); pipit.close(); };
+}
+
 /** Each calls `show` for the values that the page could draw, and returns the function that disconnects. */
 const priceReaders = {
   /** @param {string} servers @param {(key: string, text: string) => void} show */
   async latest(servers, show) {
     const pipit = new Pipit({ servers, storage: null }), latest = new Latest(pipit, "$KV.prices.>"), changed = new Set();
     latest.watch((subjects) => { for (const subject of subjects) changed.add(subject); });
-    const timer = setInterval(() => {
-      for (const subject of changed) show(subject, latest.values.get(subject)?.text ?? "0");
-      changed.clear();
-    }, kDrawEveryMs);
-    return () => { clearInterval(timer); pipit.close(); };
+    return draw(pipit, changed, () => latest.values, show);
   },
 
   /** @param {string} servers @param {(key: string, text: string) => void} show */
   async follow(servers, show) {
-    const pipit = new Pipit({ servers, storage: null });
-    pipit.follow("$KV.prices.>", { after: 0, onMessage: ({ subject, text }) => show(subject, text) });
-    return () => pipit.close();
+    const pipit = new Pipit({ servers, storage: null }), values = new Map(), changed = new Set();
+    pipit.follow("$KV.prices.>", { after: 0, onMessage: (message) => { values.set(message.subject, message); changed.add(message.subject); } });
+    return draw(pipit, changed, () => new Map(values), show);  // `Latest` copies its map, too
   },
 
   /** @param {string} servers @param {(key: string, text: string) => void} show */
