@@ -12,7 +12,7 @@ namespace pipit::js {
 namespace {
 
 CheckContext context_of(const Settings& settings, const StandingStreams& streams, bool pedantic) {
-  CheckContext context{streams, settings.account_limits(), {}, pedantic};
+  CheckContext context{streams, settings.account_limits(), {}, pedantic, settings.serves_mqtt};
   context.server.max_memory = settings.max->memory;
   context.server.max_storage = settings.max->file;
   context.server.duplicate_window_ns = settings.duplicate_window_max_ns();

@@ -243,9 +243,13 @@ Fault check_subjects(StreamConfig& config, Comparisons& comparisons) {
   return std::nullopt;
 }
 
+bool is_exempt(const CheckContext& context, const StreamConfig& config) {
+  return context.exempts_mqtt && is_mqtt_stream(config);
+}
+
 Fault check_max_bytes(const CheckContext& context, const StreamConfig& config) {
   const AccountLimits& account = context.account;
-  if (account.max_bytes_required && config.max_bytes <= 0 && !is_mqtt_stream(config))
+  if (account.max_bytes_required && config.max_bytes <= 0 && !is_exempt(context, config))
     return api_error(JsErr::max_bytes_required);
   const int64_t limit = config.storage == StorageKind::memory ? account.memory_max_stream_bytes
                                                               : account.storage_max_stream_bytes;
@@ -324,11 +328,11 @@ Reserved reserved_by_others(const StandingStreams& streams, const StreamConfig& 
 }
 
 Fault check_count(const CheckContext& context, const StreamConfig& config) {
-  if (context.account.max_streams <= 0 || is_mqtt_stream(config)) return std::nullopt;
+  if (context.account.max_streams <= 0 || is_exempt(context, config)) return std::nullopt;
   size_t others = context.streams.count() - (context.streams.find(config.name) != nullptr);
-  for (const std::string_view name : kMqttStreams)
-    if (const StreamConfig* const other = context.streams.find(name))
-      others -= name != config.name && is_mqtt_stream(*other);
+  for (const mqtt::OwnStream& own : mqtt::kOwnStreams)
+    if (const StreamConfig* const other = context.streams.find(own.name))
+      others -= own.name != config.name && is_exempt(context, *other);
   if (others < to_size(context.account.max_streams)) return std::nullopt;
   return api_error(JsErr::maximum_streams_limit);
 }
@@ -339,7 +343,7 @@ Fault check_room(const CheckContext& context, const StreamConfig& config, int64_
   const AccountLimits& account = context.account;
   // The lower limit applies to MQTT's queues, so that they follow a change of the account's.
   if (config.max_consumers > 0 && account.max_consumers > 0 &&
-      config.max_consumers > account.max_consumers && !is_mqtt_stream(config))
+      config.max_consumers > account.max_consumers && config.name != mqtt::kQueueStream)
     return api_error(JsErr::maximum_consumers_limit);
   // As in nats-server, whose first look at a request comes before the default.
   if (config.storage == StorageKind::unset) return std::nullopt;
@@ -385,7 +389,7 @@ Fault check_changes(const StreamConfig& old, const StreamConfig& config) {
 
 Fault check_room_for_update(const CheckContext& context, const StreamConfig& old,
                             const StreamConfig& config) {
-  if (is_mqtt_stream(old))
+  if (is_exempt(context, old))
     if (auto fault = check_count(context, config)) return fault;
   // An outbox gives up a reservation that exceeds a lowered limit.
   if (config.max_bytes <= 0 && old.metadata.contains(kOutboxKey)) return std::nullopt;

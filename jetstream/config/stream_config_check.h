@@ -37,6 +37,7 @@ struct CheckContext {
   AccountLimits account;
   ServerLimits server;
   bool pedantic = false;
+  bool exempts_mqtt = true;  // see mqtt_streams.h; false if the server does not serve MQTT
 };
 
 // Checks what STREAM.CREATE.<subject_name> asks for and fills in the defaults. `exists`: there is

@@ -55,6 +55,24 @@ def case_the_limits_still_apply_to_other_streams() -> None:
         equal(error_of("UPDATE", "$MQTT_rmsgs", subjects=["a"], max_bytes=1000), MAX_STREAMS_REACHED)
 
 
+def case_a_stream_is_not_exempt_by_its_name() -> None:
+    own = {"name": "$MQTT_rmsgs", "subjects": ["$MQTT.rmsgs.>"], "max_msgs_per_subject": 1}
+    changes: list[dict[str, object]] = [
+        {"subjects": ["$MQTT.mine.>"]}, {"subjects": ["$MQTT.rmsgs.>", "$MQTT.mine"]}, {"max_msgs_per_subject": -1},
+        {"storage": "memory"}, {"sources": [{"name": "A"}]}, {"subject_transform": {"src": "$MQTT.rmsgs.>", "dest": ">"}}]
+    for limit, error in (("max_streams: 1", MAX_STREAMS_REACHED), ("max_bytes_required: true", MAX_BYTES_REQUIRED)):
+        with Home(top=account(limit)) as home:
+            def error_of(config: dict[str, object], home: Home = home) -> object:
+                with home.program() as program:
+                    return ask_api(program, "STREAM.CREATE.$MQTT_rmsgs", config).get("error", {}).get("err_code")
+
+            home.api("STREAM.CREATE.A", {"name": "A", "max_bytes": 1000})
+            equal([error_of({**own, **change}) for change in changes], [error] * len(changes))
+            with home.without_mqtt():
+                equal(error_of(own), error)
+            equal(error_of(own), None)
+
+
 def case_max_consumers_limits_the_sessions() -> None:
     with Home(top=account("max_consumers: 2")) as home:
         for name in ("door", "lamp"):

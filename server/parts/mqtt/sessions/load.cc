@@ -13,6 +13,7 @@
 #include "protocol/header_edit.h"
 #include "protocol/headers.h"
 #include "protocol/jetstream/api_requests.h"
+#include "protocol/mqtt/own_streams.h"
 #include "protocol/short_hash.h"
 #include "protocol/subject.h"
 #include "server/broker/broker.h"
@@ -36,30 +37,23 @@
 namespace pipit::mqtt {
 namespace {
 
-struct StreamSettings {
-  std::string_view name, subjects;
-  bool by_interest, one_a_subject;
-};
-constexpr StreamSettings kStreams[] = {{kSessionStream, "$MQTT.sess.>", false, true},
-                                       {kRetainedStream, "$MQTT.rmsgs.>", false, true},
-                                       {kReceivedStream, "$MQTT.qos2.in.>", false, true},
-                                       {kQueueStream, "$MQTT.msgs.>", true, false}};
 constexpr size_t kSessions = 0, kReceivedMessages = 2, kReadAtStart = 3;
 
-std::string stream_json(const StreamSettings& stream, uint64_t first_seq) {
+std::string stream_json(const OwnStream& stream, uint64_t first_seq) {
   StreamConfig config{.name = std::string(stream.name), .subjects = {std::string(stream.subjects)}};
-  if (stream.one_a_subject) config.max_msgs_per_subject = 1;
   if (stream.by_interest) {
     config.retention = Retention::interest;
     config.max_consumers = kMaxSessionConsumers;
+  } else {
+    config.max_msgs_per_subject = 1;
   }
   if (first_seq != 0) config.more = "\"first_seq\":" + std::to_string(first_seq);
   return write_stream_config(config);
 }
 
 void create_streams_from(size_t which, JsApiClient& api, const JsApiClient::Done& done) {
-  if (which == std::size(kStreams)) return done({});
-  const std::string_view name = kStreams[which].name;
+  if (which == std::size(kOwnStreams)) return done({});
+  const std::string_view name = kOwnStreams[which].name;
   if (stream_exists(api.reactor().broker(), api.account().name, name))
     return create_streams_from(which + 1, api, done);
   create_stream(api, name, 0, [which, &api, done](const Result<void>& result) {
@@ -119,11 +113,11 @@ class Loader : public std::enable_shared_from_this<Loader> {
 
   void read(size_t which) {
     if (which == kReadAtStart) return read_pubrels();
-    if (lacks_streams_ && !stream_exists(broker_, api_.account().name, kStreams[which].name))
+    if (lacks_streams_ && !stream_exists(broker_, api_.account().name, kOwnStreams[which].name))
       return read(which + 1);
     read_all(
-        {.stream = std::string(kStreams[which].name),
-         .filter = std::string(kStreams[which].subjects),
+        {.stream = std::string(kOwnStreams[which].name),
+         .filter = std::string(kOwnStreams[which].subjects),
          .last_of_subject = true},
         [this, which](const auto& message) { take(which, message); },
         [this, which] { read(which + 1); });
@@ -541,14 +535,15 @@ class Loader : public std::enable_shared_from_this<Loader> {
 
 std::string_view missing_stream(const Broker& broker, const Account& account) {
   if (!has_streams(broker, account.name)) return {};
-  for (size_t which = std::size(kStreams); which-- > 0;)
-    if (!stream_exists(broker, account.name, kStreams[which].name)) return kStreams[which].name;
+  for (size_t which = std::size(kOwnStreams); which-- > 0;)
+    if (!stream_exists(broker, account.name, kOwnStreams[which].name))
+      return kOwnStreams[which].name;
   return {};
 }
 
 void create_stream(JsApiClient& api, std::string_view name, uint64_t first_seq,
                    JsApiClient::Done done) {
-  const StreamSettings& stream = *std::ranges::find(kStreams, name, &StreamSettings::name);
+  const OwnStream& stream = *std::ranges::find(kOwnStreams, name, &OwnStream::name);
   api.call(js::api::create_stream(name, stream_json(stream, first_seq)), std::move(done));
 }
 
