@@ -1,6 +1,6 @@
 #!/usr/bin/env python3
-"""When the session of a member of a shared subscription ends, another member gets its unacknowledged messages with QoS 1, and
-those with QoS 2 that were never sent. Without another member, they count as dropped.
+"""When a member of a shared subscription unsubscribes or its session ends, another member gets its unacknowledged messages with
+QoS 1, and those with QoS 2 that were never sent. Without another member, they count as dropped.
 
     ended_members_test.py PIPIT [CASE]
 """
@@ -116,6 +116,97 @@ def case_a_stop_leaves_the_jobs_of_a_clean_session_to_an_offline_member() -> Non
         join(home.keeper("heir")).goodbye()
         home.restart(signal.SIGTERM)
         check_gets_only(home, home.keeper("heir"), jobs)
+
+
+def case_a_member_that_unsubscribes_passes_on_its_queue_and_keeps_what_it_has() -> None:
+    for store, has_others in itertools.product((STORE, MEMORY), (False, True)):
+        with Home("max_ack_pending: 3", THREADS, store) as home:
+            first = join(home.keeper("first", 5))
+            jobs = publish(home, 10)
+            started = [first.next(acknowledge=False) for _ in range(3)]
+            others = []
+            if has_others:
+                first.subscribe("own", "$share/others/own/shared", qos=1)
+                others = publish(home, 300, topic="own") + publish(home, 2, topic="own/shared")
+            jobs += publish(home, 4)
+            heir = join(home.keeper("heir"))
+            equal(first.unsubscribe(JOBS), [0])
+            check_gets_only(home, heir, jobs[3:])
+            for message in started[:2]:
+                first.acknowledge(message)
+            equal([(message.payload, message.duplicate) for message in first.take(len(others))], [(job, False) for job in others])
+            equal(first.waiting(), [])
+            first.goodbye()
+            again = home.keeper("first", 5).next(acknowledge=False)
+            equal([again.payload, again.packet_id], [jobs[2], started[2].packet_id])
+            home.device("first")
+            check_gets_only(home, heir, jobs[2:3])
+
+
+def case_an_unsubscribe_passes_on_the_messages_that_wait_for_the_qos_2_window() -> None:
+    for store in (STORE, MEMORY):
+        with Home("max_qos2_pending: 2", THREADS, store) as home:
+            first = join(home.keeper("first"), 2)
+            jobs = publish(home, 6, qos=2)
+            started = [first.next(acknowledge=False) for _ in range(2)]
+            heir = join(home.keeper("heir", 5, [(RECEIVE_MAXIMUM, 1)]), 2)
+            first.unsubscribe(JOBS)
+            for message in started:
+                first.acknowledge(message)
+            check_gets_only(home, heir, jobs[2:])
+            equal(first.waiting(), [])
+
+
+def case_an_exchange_with_qos_2_outlasts_an_unsubscribe_and_a_reconnect() -> None:
+    for store in (STORE, MEMORY):
+        with Home(top=THREADS, store=store) as home:
+            first = join(home.keeper("first"), 2)
+            first.subscribe("$share/others/own", qos=1)
+            publish(home, 1, qos=2)
+            started = first.next(acknowledge=False)
+            heir = join(home.device(), 2)
+            first.unsubscribe(JOBS)
+            first.vanish()
+            equal(home.keeper("first").next(), started._replace(duplicate=True))
+            check_gets_only(home, heir, [])
+
+
+def case_an_unsubscribe_right_after_a_reconnect_loses_no_job() -> None:
+    with Home(top=THREADS) as home:
+        join(home.keeper("first")).goodbye()
+        jobs = publish(home, 20)
+        heir = join(home.keeper("heir"))
+        first = home.keeper("first", 5, [(RECEIVE_MAXIMUM, 1)])
+        first.unsubscribe(JOBS)
+        check_gets_only(home, heir, set(jobs) - set(payloads(first.waiting())))
+
+
+def case_a_message_with_qos_2_that_may_have_been_sent_before_a_restart_counts_as_dropped() -> None:
+    with Home(top=THREADS) as home:
+        first = join(home.keeper("first", 5, [(RECEIVE_MAXIMUM, 1)]), 2)
+        jobs = publish(home, 2, qos=2)
+        first.next(acknowledge=False)
+        home.restart(signal.SIGTERM)
+        heir = join(home.device())
+        home.device("first")
+        equal([heir.next().payload, dropped(home)], [jobs[1], 1])
+
+
+def case_a_member_beyond_a_leaf_link_gets_the_jobs() -> None:
+    for has_audit, has_session in itertools.product((False, True), repeat=2):
+        with Home(top="leafnodes { listen: 127.0.0.1:-1 }", store=MEMORY) as hub:
+            link = f'leafnodes {{ remotes: [ {{ url: "nats://127.0.0.1:{hub.port("leafnode connections")}" }} ] }}'
+            with Home(top=THREADS + link) as edge:
+                join(edge.keeper("first")).goodbye()
+                jobs = publish(edge, 3) + publish(edge, 1, qos=2)
+                audit = hub.device()
+                audit.subscribe("jobs/+" if has_audit else "other", qos=2)
+                heir = join(hub.keeper("heir") if has_session else hub.device())
+                heir.subscribe("ready")
+                wait_until(lambda edge=edge: "'ready'" in str(edge.json("/leafz?subs=1")))
+                edge.device("first")
+                # The plain subscriber must not get a message with QoS 2 twice.
+                equal([payloads(heir.take(4 - has_audit)), dropped(edge)], [jobs[:4 - has_audit], int(has_audit)])
 
 
 def case_a_nats_client_in_the_group_gets_the_jobs() -> None:

@@ -281,11 +281,11 @@ void MqttConnection::on_unsubscribe(std::string_view body) {
   if (queue_ == nullptr) return void(writes_.send_after_pubacks(answer));
   pauses().pause(Pause::mqtt_session);
   // MQTT 3 cannot refuse an UNSUBSCRIBE. It takes effect at once, and a failed save is retried.
-  queue_->save_session(
+  queue_->save_unsubscribed(
       [this, answer](const Result<void>&) {
         if (writes_.send_after_pubacks(answer)) pauses().resume(Pause::mqtt_session);
       },
-      &changes);
+      changes);
 }
 
 Device::Reason MqttConnection::restore_filter(const std::string& filter, const Granted& granted) {

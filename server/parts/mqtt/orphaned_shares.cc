@@ -21,14 +21,26 @@
 namespace pipit::mqtt {
 namespace {
 
+// Returns null if none of `subscriptions` belongs to this group. Earlier releases stored only the queue name.
+const SessionSubscription* member_of(std::string_view group,
+                                     const SessionSubscriptions& subscriptions) {
+  for (const SessionSubscription& sub : subscriptions)
+    if (sub.filter.starts_with("$share/"))
+      for (const QueueFilter& wish : queue_filters_of(sub.filter))
+        if (wish.group == group || router::queue_of(wish.group) == group) return &sub;
+  return nullptr;
+}
+
 // Only a member's own reactor knows whether it has room. So this object visits the reactors in turn, and is used by one at a time.
 class OrphanedShares : public std::enable_shared_from_this<OrphanedShares> {
  public:
   // `session` is null if there is no queue to read.
-  OrphanedShares(MqttAccount& realm, Reactor& home, Session* session, std::function<void()> done)
+  OrphanedShares(MqttAccount& realm, Reactor& home, Session* session, std::function<void()> done,
+                 std::shared_ptr<LeftGroups> groups = nullptr)
       : realm_(realm.shared_from_this()),
         home_(home),
         session_(session),
+        groups_(std::move(groups)),
         done_(std::move(done)),
         progress_ns_(home.now_ns()) {}
 
@@ -59,6 +71,7 @@ class OrphanedShares : public std::enable_shared_from_this<OrphanedShares> {
                           [self = shared_from_this()](const QueueStats& look) {
                             self->is_drained_ = true;
                             if (look.queues.empty()) return self->visit(self->home_);
+                            self->until_seq_ = std::min(self->until_seq_, look.last_seq);
                             self->pull(look.queues.front());
                           });
   }
@@ -68,7 +81,7 @@ class OrphanedShares : public std::enable_shared_from_this<OrphanedShares> {
   // other reactors get their share.
   static constexpr size_t kBatch = 256, kSentAtOnce = 16;
 
-  void pull(const QueueState& queue) {
+  void pull(QueueState queue) {
     Queues& queues = realm_->queues();
     session_->assume_sent(queue.last_unacknowledged());
     if (!queues.is_kept()) {
@@ -78,44 +91,85 @@ class OrphanedShares : public std::enable_shared_from_this<OrphanedShares> {
       return visit(home_);
     }
     JsApiClient& api = realm_->api(home_);
+    if (groups_ != nullptr)
+      std::erase_if(queue.unacknowledged,
+                    [this](const QueueState::Sent& sent) { return sent.stream_seq <= last_seq_; });
     queues.rewind(api, queue);
     // The next rewind brings back the messages that are not taken.
-    const auto take = [this](const JsApiClient::Answer& message) {
-      add_queued(own_copy(message.subject.substr(kQueueSubjects.size()), {}, message.headers,
-                          message.body),
-                 message.place().stream_seq);
+    const auto take = [this, &api](const JsApiClient::Answer& message) {
+      // A message that stays must not come again after ack_wait, and crowd out the unread ones.
+      if (!add_queued(own_copy(message.subject.substr(kQueueSubjects.size()), {}, message.headers,
+                               message.body),
+                      message.place().stream_seq))
+        api.later([&api, ack = std::string(message.reply)] { api.publish(ack, {}, "-NAK 1h"); });
       return charge_.bytes() < bytes_ahead_on(home_);
     };
     api.pull({std::string(kQueueStream), queue.name, kBatch, api.patience_ns(), take,
-              [self = shared_from_this()](const Result<bool>&) { self->visit(self->home_); }});
+              [self = shared_from_this()](const Result<bool>& result) {
+                if (!result && result.error().code == Errc::timeout) self->is_drained_ = false;
+                self->visit(self->home_);
+              }});
   }
 
-  void add_queued(HeldMessage held, uint64_t seq) {
+  // False: the message stays in the queue.
+  bool add_queued(HeldMessage held, uint64_t seq) {
     DueMessage due{.held = std::move(held), .subscription_ids = {}, .stream_seq = seq};
     proto::Message& message = due.held.message;
     // A failing disk can undo acknowledgements, so a message may come again.
-    if (seq <= last_seq_) return add(std::move(due));
-    last_seq_ = seq;
-    is_drained_ = false;
+    const bool is_new = seq > last_seq_;
+    if (is_new) is_drained_ = groups_ != nullptr && seq >= until_seq_;
+    last_seq_ = std::max(last_seq_, seq);
     const std::string prefix = own_prefix(Queues::hash_in(session_->consumer));
-    if (!message.subject.starts_with(prefix) || message.subject.size() == prefix.size())
-      return add(std::move(due));
-    message.subject.remove_prefix(prefix.size());
+    const bool is_share =
+        message.subject.starts_with(prefix) && message.subject.size() > prefix.size();
     const std::string_view group = group_in(message.headers());
-    due.qos = std::max<uint8_t>(qos_in(message.headers()).value_or(1), 1);
-    if (due.qos == 2 && session_->may_have_sent(seq)) {
-      if (!has_qos_1(group)) return add(std::move(due));
-      due.qos = 1;
+    const SessionSubscription* const sub =
+        is_share ? member_of(group, groups_ ? groups_->subscriptions : session_->subscriptions)
+                 : nullptr;
+    const bool has_begun = is_share && has_begun_qos2(seq);
+    if (groups_ != nullptr && (sub == nullptr || has_begun)) return false;
+    if (is_new && is_share && !has_begun) {
+      message.subject.remove_prefix(prefix.size());
+      due.qos = std::max<uint8_t>(qos_in(message.headers()).value_or(1), 1);
+      if (sub != nullptr && sub->qos < 2 && session_->may_have_sent(seq)) due.qos = 1;
+      due.group = std::make_unique<std::string>(group);
+      withhold_if_sent(due);
     }
-    due.group = std::make_unique<std::string>(group);
     add(std::move(due));
+    return true;
   }
 
-  bool has_qos_1(std::string_view group) const {
-    return std::ranges::any_of(session_->subscriptions, [group](const SessionSubscription& sub) {
-      return sub.qos < 2 && sub.filter.starts_with("$share/") &&
-             queue_filters_of(sub.filter).front().group == group;
-    });
+  // Returns null unless the client is still connected, and has not acknowledged this message.
+  const InflightMessage* flight_of(uint64_t seq) const {
+    const Endpoint* const client = groups_ ? home_.find(groups_->connection) : nullptr;
+    return client != nullptr && !client->closing() ? groups_->device.window().find_queued(seq)
+                                                   : nullptr;
+  }
+
+  // MQTT forbids a second receiver for such a message. A session that goes on repeats it from its queue.
+  bool has_begun_qos2(uint64_t seq) const {
+    if (const InflightMessage* const flight = flight_of(seq)) return flight->qos == 2;
+    const Unfinished* const rest = session_->unfinished.get();
+    return rest != nullptr &&
+           (std::ranges::count(rest->unanswered, seq, &InflightMessage::stream_seq) > 0 ||
+            std::ranges::count(rest->releases, seq, &Release::stream_seq) > 0);
+  }
+
+  // Takes the group from a message that no other member may get.
+  void withhold_if_sent(DueMessage& due) {
+    if (const InflightMessage* const flight = flight_of(due.stream_seq)) {
+      // A worker that unsubscribes can still finish the messages that it has.
+      session_->make_unfinished().due.push_back({.held = as_published(due),
+                                                 .subscription_ids = {},
+                                                 .packet_id = flight->packet_id,
+                                                 .qos = 1,
+                                                 .duplicate = true,
+                                                 .group = std::move(due.group)});
+    } else if (due.qos == 2 && session_->may_have_sent(due.stream_seq)) {
+      // After a restart, nothing proves whether the client has got it.
+      realm_->upkeep().count_dropped();
+      due.group = nullptr;
+    }
   }
 
   void visit(Reactor& here) {
@@ -179,6 +233,11 @@ class OrphanedShares : public std::enable_shared_from_this<OrphanedShares> {
       if (has_busy_member_ && charge_.owner()->may_grow(1) &&
           here.now_ns() - progress_ns_ < here.settings().options.mqtt.ack_wait_ns)
         return false;
+      if (std::ranges::any_of(group->members, &router::SubRef::import) &&
+          !std::exchange(may_duplicate_, true)) {
+        idle_visits_ = 0;
+        return false;
+      }
     }
     realm_->upkeep().count_dropped();
     return settle(here, due);
@@ -207,7 +266,16 @@ class OrphanedShares : public std::enable_shared_from_this<OrphanedShares> {
     return own_copy(message.subject, reply, headers, message.body());
   }
 
-  // Leaf links are left out, because the other server would also deliver the message to its plain subscribers again.
+  // The other server also delivers the message to its plain subscribers again. Only QoS 1 allows that, as a last resort.
+  bool may_cross(const router::MatchResult& match, const router::SubRef& link,
+                 const DueMessage& due) const {
+    const std::string_view headers = due.held.message.headers();
+    return (may_duplicate_ && qos_in(headers) == 1 && !missed_at(headers)) ||
+           std::ranges::none_of(match.plain, [&link](const router::SubRef& ref) {
+             return ref.reactor == link.reactor && ref.connection == link.connection;
+           });
+  }
+
   bool send(Reactor& here, const router::MatchResult& match, const router::QueueGroup& group,
             const DueMessage& due) {
     const size_t count = group.members.size();
@@ -215,12 +283,14 @@ class OrphanedShares : public std::enable_shared_from_this<OrphanedShares> {
     for (size_t i = 0; i < count; ++i) {
       const size_t at = (drawn + i) % count;
       const router::SubRef& ref = group.members[at];
-      Endpoint* const member =
-          ref.reactor == here.index() && ref.import == 0 ? here.at(ref.connection) : nullptr;
+      if (ref.reactor != here.index() ||
+          (ref.import != 0 && (ref.import < router::kByLink || !may_cross(match, ref, due))))
+        continue;
+      Endpoint* const member = here.at(ref.connection);
       if (member == nullptr || member->closing()) continue;
       const SubscriptionRecord* const sub = member->subscriptions().at(ref.sub, ref.generation);
-      if (sub == nullptr ||
-          !may_read(member->rights().get(), sub->subject(), group.name, due.held.message.subject))
+      if (sub == nullptr || (ref.import == 0 && !may_read(member->rights().get(), sub->subject(),
+                                                          group.name, due.held.message.subject)))
         continue;
       if (member->pending_bytes() > 4 * bytes_ahead_on(here)) {
         has_busy_member_ = true;
@@ -277,19 +347,38 @@ class OrphanedShares : public std::enable_shared_from_this<OrphanedShares> {
   const std::shared_ptr<MqttAccount> realm_;
   Reactor& home_;
   Session* const session_;
+  const std::shared_ptr<LeftGroups> groups_;  // null: the session has ended
   std::function<void()> done_;
   std::deque<DueMessage> left_;
   MemoryCharge charge_{realm_->connected_owner(), MemoryKind::mqtt};  // of `left_`
-  uint64_t last_seq_ = 0;                                             // read from the queue
-  uint64_t moved_bytes_ = 0;                                          // from this queue to others
-  int64_t progress_ns_;           // when a member last took a message
-  size_t writes_ = 0, sent_ = 0;  // of this visit, which counts as one write itself
-  size_t idle_visits_ = 0;        // that the first message has had
-  bool has_busy_member_ = false;  // one of those visits has found a member without room
+  uint64_t until_seq_ = UINT64_MAX;  // later messages came after the seats were removed
+  uint64_t last_seq_ = 0;            // read from the queue
+  uint64_t moved_bytes_ = 0;         // from this queue to others
+  int64_t progress_ns_;              // when a member last took a message
+  size_t writes_ = 0, sent_ = 0;     // of this visit, which counts as one write itself
+  size_t idle_visits_ = 0;           // that the first message has had
+  bool has_busy_member_ = false;     // one of those visits has found a member without room
+  bool may_duplicate_ = false;       // no member is left but beyond links
   bool is_drained_ = false, has_lost_copy_ = false;
 };
 
 }  // namespace
+
+std::shared_ptr<LeftGroups> find_left_groups(Device& device, const FilterChanges& changes) {
+  SessionSubscriptions left;
+  for (const auto& [filter, before] : changes)
+    if (before && before->by_queue && filter.starts_with("$share/")) left.insert(*before);
+  if (left.empty()) return nullptr;
+  SendWindow& window = device.window();
+  std::vector<DueMessage> waiting;
+  while (window.has_waiting()) waiting.push_back(window.pop());
+  for (DueMessage& due : waiting)
+    if (due.stream_seq == 0 || (due.qos == 2 && due.duplicate) ||
+        member_of(group_in(due.held.message.headers()), left) == nullptr)
+      window.keep(std::move(due));
+  return std::make_shared<LeftGroups>(
+      LeftGroups{std::move(left), device, device.endpoint().origin()});
+}
 
 void pass_on_window(Device& device, bool is_stopping) {
   std::vector<DueMessage> messages = device.window().take_shares();
@@ -303,10 +392,10 @@ void pass_on_window(Device& device, bool is_stopping) {
 }
 
 void pass_on_queue(MqttAccount& realm, Reactor& reactor, Session& session,
-                   std::function<void()> done) {
-  const auto shares = std::make_shared<OrphanedShares>(realm, reactor, &session, std::move(done));
-  // Messages of other accounts bypass the queue.
-  if (session.unfinished != nullptr)
+                   std::function<void()> done, std::shared_ptr<LeftGroups> left) {
+  const auto shares =
+      std::make_shared<OrphanedShares>(realm, reactor, &session, std::move(done), left);
+  if (left == nullptr && session.unfinished != nullptr)
     for (DueMessage& due : std::exchange(session.unfinished->due, {}))
       if (due.group != nullptr && (due.qos == 1 || !due.duplicate)) shares->add(std::move(due));
   // Publishers may just have chosen the session's seats.

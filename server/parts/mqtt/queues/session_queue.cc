@@ -9,6 +9,7 @@
 #include "server/broker/reactor.h"
 #include "server/parts/mqtt/granted_filters.h"
 #include "server/parts/mqtt/message_headers.h"
+#include "server/parts/mqtt/orphaned_shares.h"
 #include "server/parts/mqtt/service.h"
 #include "server/parts/mqtt/sessions/filters.h"
 #include "transport/loop.h"
@@ -29,26 +30,43 @@ void SessionQueue::resume() {
   if (!session().consumer.empty()) make_order().begin_backlog(resumed_ns_);
 }
 
+std::function<void(const OpenSession::Saved&)> SessionQueue::after_save(
+    std::function<void(const Result<void>&)> then) {
+  return device_.while_open([this, then = std::move(then)](const OpenSession::Saved& saved) {
+    const Result<void>& result = saved.queue_result.ok() ? saved.record_result : saved.queue_result;
+    if (!result.ok()) {
+      save_later();
+      device_.log_refusal("the session could not be stored yet: " + result.error().text);
+    }
+    if (saved.is_other_queue) {
+      close_queue();
+      last_seq_ = 0;
+      session().sent_seq = Session::kUnknownSeq;
+      if (session().unfinished != nullptr) session().unfinished->copied_seq = 0;
+    }
+    open_queue();
+    if (then) then(session().expiry_s == 0 ? saved.queue_result : result);
+  });
+}
+
 void SessionQueue::save_session(std::function<void(const Result<void>&)> then,
                                 const FilterChanges* changes) {
-  std::function<void(const OpenSession::Saved&)> done =
-      device_.while_open([this, then = std::move(then)](const OpenSession::Saved& saved) {
-        const Result<void>& result =
-            saved.queue_result.ok() ? saved.record_result : saved.queue_result;
-        if (!result.ok()) {
-          save_later();
-          device_.log_refusal("the session could not be stored yet: " + result.error().text);
-        }
-        if (saved.is_other_queue) {
-          close_queue();
-          last_seq_ = 0;
-          if (session().unfinished != nullptr) session().unfinished->copied_seq = 0;
-        }
-        open_queue();
-        if (then) then(session().expiry_s == 0 ? saved.queue_result : result);
-      });
-  if (changes == nullptr) return open_->save(std::move(done));
-  open_->save(*changes, std::move(done));
+  if (changes == nullptr) return open_->save(after_save(std::move(then)));
+  open_->save(*changes, after_save(std::move(then)));
+}
+
+void SessionQueue::save_unsubscribed(std::function<void(const Result<void>&)> then,
+                                     const FilterChanges& changes) {
+  std::shared_ptr<LeftGroups> left = find_left_groups(device_, changes);
+  if (left == nullptr) return save_session(std::move(then), &changes);
+  close_queue();
+  leaves_groups_ = true;
+  open_->leave_groups(std::move(left),
+                      after_save([this, then = std::move(then)](const Result<void>& result) {
+                        leaves_groups_ = false;
+                        open_queue();
+                        then(result);
+                      }));
 }
 
 void SessionQueue::save_later() {
@@ -79,7 +97,7 @@ void SessionQueue::leave() {
 // The queue sends nothing between this query and the first pull request, because earlier requests
 // no longer have a subscriber.
 void SessionQueue::open_queue() {
-  if (state_ != State::closed) return;
+  if (state_ != State::closed || leaves_groups_) return;
   if (session().consumer.empty()) return rewind(nullptr);
   state_ = State::opens;
   queues().look(device_.api(), {session().consumer},
@@ -191,6 +209,7 @@ void SessionQueue::pop_from_memory(size_t count, size_t bytes) {
   (void)puller_.next({});  // nothing more is due until these have arrived
   // The live copies may still be in the mailbox. A posted task runs after them.
   device_.post([this, queued] {
+    if (state_ != State::open) return;
     puller_.forget();
     for (const MemoryQueues::Queued& next : *queued)
       accept(next.held.message, next.held.slab, next.seq, next.stored_ns, next.was_taken);
@@ -234,7 +253,7 @@ void SessionQueue::accept(const proto::Message& message, const net::SlabRef& sla
     own.subject.remove_prefix(prefix.size());
   }
   sending.stream_seq = seq;
-  sending.duplicate = duplicate;
+  sending.duplicate = duplicate && seq <= session().sent_seq;
   if (seq <= last_seq_) return repeat(sending);
   last_seq_ = seq;
   sending.sender = sender_of_text(sender_in(own.headers()));
@@ -413,12 +432,11 @@ void SessionQueue::on_pubrec(InflightMessage& flight) {
 }
 
 void SessionQueue::on_finished(const InflightMessage& flight) {
-  if (flight.received)
-    open_->complete(flight.packet_id);
-  else if (flight.stream_seq != 0)
+  if (flight.received) return open_->complete(flight.packet_id);
+  if (flight.stream_seq != 0)
     queues().acknowledge(device_.api(), session().consumer, flight.stream_seq);
-  else
-    forget_due(flight.packet_id);
+  // A message of the queue is due, too, once the client has left its group.
+  if (session().unfinished != nullptr) forget_due(flight.packet_id);
 }
 
 // The next connection does not have to repeat this message.

@@ -51,6 +51,9 @@ class SessionQueue {
   // `then` gets the error of the queue, or that of the record if the session outlives its connection.
   void save_session(std::function<void(const Result<void>&)> then,
                     const FilterChanges* changes = nullptr);
+  // The same after an UNSUBSCRIBE. Other members first get the queued messages of the shared subscriptions that it ends.
+  void save_unsubscribed(std::function<void(const Result<void>&)> then,
+                         const FilterChanges& changes);
   // Call it when the connection ends. Unacknowledged messages are resent after a reconnect.
   void leave();
 
@@ -101,6 +104,8 @@ class SessionQueue {
   Queues& queues() const;
   MessageOrder& make_order();
   void save_later();
+  std::function<void(const OpenSession::Saved&)> after_save(
+      std::function<void(const Result<void>&)> then);
   void open_queue();
   void rewind(const QueueState* queue);
   void close_queue();
@@ -129,9 +134,10 @@ class SessionQueue {
   uint32_t generation_ = 0;  // of the inbox's SubRef; 0: there is no inbox
   State state_ = State::closed;
   bool needs_flush_ = false;
-  bool repeats_ = false;      // the queue has sent a message again since the request
-  bool is_ahead_ = false;     // too many bytes are unsent to ask for more
-  bool saves_again_ = false;  // in a second
+  bool repeats_ = false;        // the queue has sent a message again since the request
+  bool is_ahead_ = false;       // too many bytes are unsent to ask for more
+  bool saves_again_ = false;    // in a second
+  bool leaves_groups_ = false;  // the queue stays closed until their messages are passed on
 };
 
 }  // namespace pipit::mqtt

@@ -85,6 +85,26 @@ std::vector<const SessionSubscription*> OpenSession::affected() const {
   return subs;
 }
 
+void OpenSession::leave_groups(std::shared_ptr<LeftGroups> left,
+                               std::function<void(const Saved&)> done) {
+  // An earlier save would otherwise delete the messages.
+  session_->subscriptions.insert(left->subscriptions.begin(), left->subscriptions.end());
+  steps_.push_back({false, std::move(done), nullptr, std::move(left)});
+  if (steps_.size() == 1) run_next();
+}
+
+void OpenSession::run_leave(std::shared_ptr<LeftGroups> left) {
+  QueueFilters seats;
+  for (const SessionSubscription& sub : left->subscriptions) {
+    session_->subscriptions.erase(sub);
+    for (QueueFilter& wish : queue_filters_of(sub.filter)) seats.insert(std::move(wish));
+  }
+  collect(seats, {});
+  pass_on_queue(
+      realm_, reactor_, *session_, [self = shared_from_this()] { self->run_next(); },
+      std::move(left));
+}
+
 void OpenSession::drop(std::function<void()> done) {
   steps_.push_back({true, [done = std::move(done)](const Saved&) {
                       if (done) done();
@@ -95,6 +115,7 @@ void OpenSession::drop(std::function<void()> done) {
 void OpenSession::run_next() {
   saved_ = std::make_unique<Saved>();
   if (steps_.front().drops) return run_drop();
+  if (steps_.front().left != nullptr) return run_leave(std::move(steps_.front().left));
   constexpr int kPatienceS = 10;
   run_save(kPatienceS);
 }
@@ -269,7 +290,9 @@ void OpenSession::run_drop() {
   const bool had_seats = std::ranges::any_of(
       session_->collected, [](const QueueFilter& wish) { return !wish.group.empty(); });
   collect(QueueFilters(session_->collected), {});
-  if (had_seats)
+  const auto is_share = [](const DueMessage& due) { return due.group != nullptr; };
+  if (had_seats ||
+      (session_->unfinished && std::ranges::any_of(session_->unfinished->due, is_share)))
     return pass_on_queue(realm_, reactor_, *session_,
                          [self = shared_from_this()] { self->run_drop(); });
   realm_.records().drop_session(api(), *session_, [self = shared_from_this()](const Result<void>&) {

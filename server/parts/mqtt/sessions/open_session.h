@@ -21,6 +21,7 @@
 namespace pipit::mqtt {
 
 class MqttAccount;
+struct LeftGroups;
 
 class OpenSession : public std::enable_shared_from_this<OpenSession> {
  public:
@@ -41,6 +42,8 @@ class OpenSession : public std::enable_shared_from_this<OpenSession> {
   void save(std::function<void(const Saved&)> done);
   // The same, if nothing else has changed since the last save. Its cost follows from `changes`, not from the session's size.
   void save(const FilterChanges& changes, std::function<void(const Saved&)> done);
+  // Passes the queued messages of these groups to other members, and then saves. Nobody may read the queue meanwhile.
+  void leave_groups(std::shared_ptr<LeftGroups> left, std::function<void(const Saved&)> done);
   // Deletes all stored state. The session is then empty, and ends with its connection.
   void drop(std::function<void()> done);
   // Call it when the holder closes. Saves or drops the session, by its expiry, and releases it.
@@ -72,6 +75,7 @@ class OpenSession : public std::enable_shared_from_this<OpenSession> {
   void drop_changes();
   void finish_step();
   void run_drop();
+  void run_leave(std::shared_ptr<LeftGroups> left);
   void collect(const QueueFilters& removed, const QueueFilters& added);
   void write_last_state();
   void give_back();
@@ -88,6 +92,7 @@ class OpenSession : public std::enable_shared_from_this<OpenSession> {
     bool drops = false;
     std::function<void(const Saved&)> done;
     std::unique_ptr<Change> change = nullptr;  // null: the whole session is saved
+    std::shared_ptr<LeftGroups> left = nullptr;
   };
 
   MqttAccount& realm_;

@@ -209,8 +209,8 @@ struct Session {
   std::unique_ptr<Unfinished> unfinished;  // null while all its fields are empty
   std::string consumer;                    // the name of its queue; empty: it has none
   uint64_t record_hash = 0;                // of the record on the disk; 0: there is none
-  uint64_t sent_seq =
-      kUnknownSeq;  // the client has got no later message of its queue; in memory only
+  // The client has got no later message of its queue. In memory only.
+  uint64_t sent_seq = kUnknownSeq;
   [[no_unique_address]] SessionAccess access;
   uint32_t expiry_s = 0;          // after the connection has ended; 0: the session ends with it
   uint32_t stored_changes = 0;    // the number of filters in its stored change records
