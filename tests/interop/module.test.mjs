@@ -175,7 +175,7 @@ describe("the module for pages", { concurrency: 4 }, () => {
     await say(["between"]);
     await tab.run(() => visitor.pipit.signIn({ name: "ann" }));
     await shows(tab, ["ben: mine", "zoe: between", ...by("ann", texts)]);
-    deepEqual(await tab.run(() => Object.keys(sessionStorage)), ["pipit login"]);
+    deepEqual(await tab.run(() => Object.keys({ ...sessionStorage, ...localStorage })), ["pipit login"]);
   });
 
   test("beyond the duplicate window a message is repeated only if the history lacks it", async (t) => {

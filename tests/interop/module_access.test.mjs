@@ -238,6 +238,21 @@ for (const [kind, enter] of Object.entries({
   });
 }
 
+test("a subscription that begins during a renewal gets what the page publishes next", async (t) => {
+  const { doors, line, ann } = await start(t, [], {}), heard = [];
+  await settle(ann);
+  line.holdAnswers();
+  doors.permitted.add("a");
+  const renewed = ann.renew();
+  await eventually(() => ann.state.user.claims.rooms.includes("a"));
+  ann.subscribe("chat.a", ({ text }) => heard.push(text));
+  ann.nats.publish("chat.a", "first");
+  line.releaseAnswers();
+  await renewed;
+  await settle(ann);
+  deepEqual(heard, ["first"]);
+});
+
 test("if a limit refuses the second subscription of a subject, the first one continues", async (t) => {
   const { world, ann } = await start(t, ["a"], {}), heard = [];
   await ann.renew();

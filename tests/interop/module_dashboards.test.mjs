@@ -102,7 +102,7 @@ describe("dashboards", { concurrency: 3 }, () => {
     await shows("A", "plain");
     await reports(/deadline/);
     match(Buffer.from((await world.ask("$JS.API.STREAM.MSG.GET.CHAT", '{"seq":1}')).message.hdrs, "base64").toString(), /Nats-TTL: 1h\r\nRoom: Küche/);
-    deepEqual(await tab.run(() => Object.keys(sessionStorage)), ["pipit login"]);
+    deepEqual(await tab.run(() => Object.keys({ ...sessionStorage, ...localStorage })), ["pipit login"]);
   });
 
   test("a conditional message survives a lost acknowledgement, and a failed condition is final", async (t) => {

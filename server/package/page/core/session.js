@@ -111,7 +111,7 @@ export class Session {
     /** @param {Error} error @param {StoredLogin | undefined} login */
     const fail = (error, login) => {
       unsubscribe(subscription);
-      if (reasonOf(error)) timer = setTimeout(startAfterRenewal, backoffMs(Infinity));
+      if (reasonOf(error)) timer = setTimeout(start, backoffMs(Infinity));
       refused(error, login);
     };
     const unsubscribe = (/** @type {NatsSubscription | undefined} */ ending) => {
@@ -129,17 +129,16 @@ export class Session {
         // A refusal names only the subject, and the client ends the oldest subscription of it. A limit refuses the newest.
         const newest = reasonOf(error) ? [...this.#attempts.keys()].filter((each) => each.getSubject() === own.getSubject()).at(-1) : own;
         this.#attempts.get(newest ?? own)?.(error);
-        if (!this.#attempts.has(own)) return;
-        unsubscribe(own);
-        startAfterRenewal();
+        if (this.#attempts.has(own)) restart(own);
       } });
-      this.#attempts.set(own, (error) => fail(error, login));
+      // A refusal that arrives before the server has accepted this login is for an earlier subscription.
+      this.#attempts.set(own, (error) => login === this.login && login !== this.#confirmed ? restart(own) : fail(error, login));
       if (gate.error) this.#nats.flush().then(() => own.isClosed() || gate.open(), () => {});
     };
-    // Until the server has accepted a renewal, refusals for the previous login may still arrive, and would end this subscription.
-    const startAfterRenewal = () => {
-      if (this.#confirmed === this.login) start();
-      else this.loginAccepted().then((isOpen) => isOpen && startAfterRenewal());
+    /** Replaces a subscription that another one's refusal has hit. @param {NatsSubscription} ended */
+    const restart = (ended) => {
+      unsubscribe(ended);
+      this.loginAccepted().then((isOpen) => isOpen && start());
     };
     const advance = () => {
       const old = subscription;
@@ -156,7 +155,7 @@ export class Session {
     };
     this.#onEnd.add(stop);
     this.#onAdvance.add(advance);
-    startAfterRenewal();
+    start();
     return stop;
   }
 
