@@ -475,8 +475,10 @@ bool HttpConnection::continue_download() {
 
 void HttpConnection::on_piece(std::optional<std::string> piece) {
   if (!piece) return close(CloseReason::read_error);
-  if (piece->empty()) return plan_work();
-  write(*piece);
+  if (!piece->empty()) return write(*piece);
+  // The client has nothing to read while the file is hashed, so it has not stalled.
+  set_deadline(static_files::FileDownload::kStalledNs);
+  plan_work();
 }
 
 // Answers and downloads have deadlines of their own.
