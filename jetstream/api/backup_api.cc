@@ -1,6 +1,7 @@
 #include "jetstream/api/backup_api.h"
 
 #include <algorithm>
+#include <tuple>
 #include <utility>
 
 #include "jetstream/config/consumer_config_check.h"
@@ -30,19 +31,21 @@ Result<void> BackupApi::read_consumers(const SetupRef& stream,
                                        std::vector<ArchivedConsumer>& consumers) {
   const std::vector<ConsumerRef> all = stream->consumers->all();
   for (size_t at = 0; at < all.size(); at += kStatesAtOnce) {
-    std::vector<std::pair<ConsumerRef, std::string>> states;
+    std::vector<std::tuple<ConsumerRef, std::string, uint64_t>> states;
     const auto read_states = [&](Shard& shard) {
       Stream* const there = shard.find(stream->name());
       if (there == nullptr) return;
       for (size_t i = at; i < std::min(at + kStatesAtOnce, all.size()); ++i)
         if (auto state = there->consumers().state_of(all[i]->name()))
-          states.emplace_back(all[i], std::move(*state));
+          states.emplace_back(all[i], std::move(*state),
+                              there->consumers().lasts_through(all[i]->name()));
     };
     PIPIT_TRY(homes_.run(homes_.of(stream->name()), read_states));
-    for (const auto& [consumer, encoded] : states) {
+    for (const auto& [consumer, encoded, lasts_through] : states) {
       DeliveryState state(consumer->rules().ack_policy, 1);
       if (!consumer->rules().direct && state.decode(encoded))
-        consumers.push_back({consumer->config(), consumer->created_ns(), state.values()});
+        consumers.push_back(
+            {consumer->config(), consumer->created_ns(), state.values(), lasts_through});
     }
   }
   return {};
@@ -195,8 +198,8 @@ std::optional<ApiError> BackupApi::finish(const SetupRef& stream, const NewStrea
     state.set_values(values);
     state.roll_back(filled.last_seq());
     const int64_t created_ns = each.created_ns != 0 ? each.created_ns : now_ns;
-    restored.consumers.push_back(
-        {stream->consumers->make(config, created_ns, 0), std::move(state)});
+    restored.consumers.push_back({stream->consumers->make(config, created_ns, 0), std::move(state),
+                                  std::min(each.lasts_through, filled.last_seq())});
   }
   return catalogue_.finish_restore(restored, out);
 }

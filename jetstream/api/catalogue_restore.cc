@@ -30,8 +30,8 @@ Result<void> note_consumers(const StreamSetup& stream, RestoredConsumers& consum
     each.consumer =
         stream.consumers->make(each.consumer->config(), each.consumer->created_ns(), notes.value());
     ConsumerLog::Chain first;
-    const auto kept =
-        ConsumerLog(*stream.store, notes.value()).keep(*each.consumer, each.state, first);
+    const auto kept = ConsumerLog(*stream.store, notes.value())
+                          .keep(*each.consumer, each.state, first, 0, {}, each.lasts_through);
     if (!kept) return kept.error();
   }
   return {};
@@ -116,6 +116,13 @@ std::optional<ApiError> Catalogue::finish_restore(const Restored& restored, Setu
   const store::Receipt& receipt = changed.value();
   if (auto safe = commits_.wait(receipt.ticket, setup->ack_when, receipt.through); !safe)
     return failed(safe.error());
+  for (RestoredConsumer& each : consumers) {
+    const uint64_t delivered = each.state.delivered().stream;
+    if (each.lasts_through <= delivered) continue;
+    auto rest = resume_lasts(*setup, each.consumer->config(), {delivered + 1, each.lasts_through});
+    if (!rest) return failed(rest.error());
+    each.first_pass = std::move(rest).value();
+  }
   const auto opened = homes_.run(homes_.of(setup->name()),
                                  [&](Shard& shard) { return shard.open(setup, &consumers); });
   if (!opened) return failed(opened.error());

@@ -28,7 +28,7 @@ Result<ConsumerStart> find_start(const StreamSetup& stream, const ConsumerConfig
 Result<ConsumerStart> start_again(const StreamSetup& stream, const ConsumerConfig& config,
                                   uint64_t seq);
 
-// For a last_per_subject consumer that a restart has interrupted: the rest of its first pass, which covers `range`.
+// For a last_per_subject consumer that a restart or a backup has interrupted: the rest of its first pass, which covers `range`.
 Result<ConsumerStart> resume_lasts(const StreamSetup& stream, const ConsumerConfig& config,
                                    store::SequenceRange range);
 

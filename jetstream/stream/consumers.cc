@@ -124,9 +124,11 @@ bool Consumers::is_bound(const ConsumerRules& push) {
 
 void Consumers::open(const RestoredConsumers& restored) {
   uint64_t farthest = 0;
-  for (const auto& [setup, state] : restored) {
-    const uint64_t delivered = state.delivered().stream;
-    auto consumer = std::make_shared<Consumer>(*this, setup, state, MessageFeed(delivered + 1));
+  for (const RestoredConsumer& each : restored) {
+    const uint64_t delivered = each.state.delivered().stream;
+    auto consumer = std::make_shared<Consumer>(
+        *this, each.consumer, each.state,
+        each.first_pass ? MessageFeed(*each.first_pass) : MessageFeed(delivered + 1));
     wake(*consumer);
     insert(std::move(consumer));
     farthest = std::max(farthest, delivered);
@@ -495,6 +497,11 @@ std::optional<std::string> Consumers::state_of(std::string_view name) {
   const Consumer* const one = find(name);
   if (one == nullptr) return {};
   return one->encoded_state();
+}
+
+uint64_t Consumers::lasts_through(std::string_view name) const {
+  const Consumer* const one = find(name);
+  return one == nullptr ? 0 : one->lasts_through();
 }
 
 std::optional<ConsumerReport> Consumers::report(std::string_view name) {

@@ -73,6 +73,7 @@ std::string write_archived_consumer(const ArchivedConsumer& consumer) {
     json.field("created", proto::format_unix_ns(consumer.created_ns));
   json.key("config");
   write_consumer_config(json, consumer.config);
+  json.field_if_set("lasts_through", consumer.lasts_through);
   const DeliveryState::Values& state = consumer.state;
   json.key("state").begin_object();
   write_pair(json, "delivered", state.delivered);
@@ -105,6 +106,8 @@ Result<ArchivedConsumer> read_archived_consumer(std::string_view name, std::stri
   ArchivedConsumer consumer;
   consumer.config = std::move(stored->config);
   if (stored->created.seconds > 0) consumer.created_ns = stored->created.unix_ns();
+  if (consumer.config.deliver_policy == DeliverPolicy::last_per_subject)
+    consumer.lasts_through = stored->lasts_through;
   if (consumer.config.name != name) return fault();
   dom::parser parser;
   dom::object object, state;

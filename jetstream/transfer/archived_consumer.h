@@ -14,6 +14,7 @@ struct ArchivedConsumer {
   ConsumerConfig config;   // its name is always set
   int64_t created_ns = 0;  // 0: not known
   DeliveryState::Values state;
+  uint64_t lasts_through = 0;  // as in StoredConsumer; nats-server ignores it
 };
 
 std::string write_archived_consumer(const ArchivedConsumer& consumer);

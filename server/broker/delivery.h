@@ -179,9 +179,10 @@ class Delivery {
   const Origin& publisher() const { return *publisher_; }
   bool reaches_others(const Endpoint& link, bool only_links) const;
 
-  // The sum over all accounts.
   // True if a leaf link subscribes to `subject`, or if it enters another account, where one may. Not inside publish().
   bool may_reach_link(const Account& account, std::string_view subject);
+
+  // The sum over all accounts.
   router::CacheStats cache_stats() const;
 
  private:

@@ -1,6 +1,6 @@
 #!/usr/bin/env python3
-"""Proves that the events which count as activity in nats-server restart `inactive_threshold`, and that a restart during the
-first pass of `last_per_subject` delivers no replaced value.
+"""Proves that the events which count as activity in nats-server restart `inactive_threshold`, and that a restart or a backup
+during the first pass of `last_per_subject` delivers no replaced value.
 
     consumer_lifetime_test.py PIPIT
 
@@ -11,6 +11,7 @@ import sys
 from datetime import datetime
 from functools import partial
 
+from tests.jetstream.api.backup_test import restore_backup, take_backup
 from tests.jetstream.api.held_disk import Caller, create, request
 from tests.support.jetstream_client import api, await_consumer
 from tests.support.server_process import ServerProcess, check, equal, tap, wait_until
@@ -52,15 +53,20 @@ def outlives_its_last_activity(event: str) -> None:
         check(lived >= THRESHOLD_S, "the consumer was deleted", lived, "s after its last activity")
 
 
-def resumes_its_first_pass(retention: str, read_before: int, is_killed: bool) -> None:
+def resumes_its_first_pass(retention: str, read_before: int, interruptions: tuple[str, str]) -> None:
     def read(client: Caller, count: int) -> list[tuple[bytes, int]]:
         client.start(request("CONSUMER.MSG.NEXT.S.c", batch=count))
         messages = [client.next() for _ in range(count)]
         client.run(*((message.reply, "+ACK") for message in messages))
         return [(message.data, int(message.reply.split(b".")[-1])) for message in messages]
 
-    def restart() -> Caller:
-        if is_killed:
+    def interrupt(how: str) -> Caller:
+        if how == "restore":
+            backup = take_backup(client, "S")
+            api(client, "STREAM.DELETE.S")
+            equal(restore_backup(client, backup.config, backup.data).get("error"), None)
+            return client
+        if how == "kill":
             server.process.kill()
             server.process.wait()
         else:
@@ -79,8 +85,8 @@ def resumes_its_first_pass(retention: str, read_before: int, is_killed: bool) ->
         client.run((f"door.{DOORS - 1}", "later"), (f"door.{DOORS - 1}", "latest"))
         values = [b"%d closed" % door for door in range(DOORS)] + [b"later", b"latest"]
         found = read(client, read_before) if read_before else []
-        for count in (1, len(values) - read_before - 1):
-            client = restart()
+        for how, count in zip(interruptions, (1, len(values) - read_before - 1), strict=True):
+            client = interrupt(how)
             await_consumer(client, "S", "c", num_pending=len(values) - len(found))
             found += read(client, count)
         equal(found, [(value, len(values) - number) for number, value in enumerate(values, 1)])
@@ -89,7 +95,9 @@ def resumes_its_first_pass(retention: str, read_before: int, is_killed: bool) ->
 if __name__ == "__main__":
     tap([(f"activity: {event}", partial(outlives_its_last_activity, event))
          for event in ("+ACK", "+TERM", "the subscriber leaves")]
-        + [(f"last_per_subject, {retention}, {read} read, killed: {is_killed}",
-            partial(resumes_its_first_pass, retention, read, is_killed))
-           for retention, read, is_killed in (("limits", 5, False), ("limits", 0, True), ("interest", 5, True),
-                                              ("limits", DOORS, False))], at_once=4)
+        + [(f"last_per_subject, {retention}, {read} read, {' and '.join(how)}",
+            partial(resumes_its_first_pass, retention, read, how))
+           for retention, read, how in (("limits", 5, ("stop", "stop")), ("limits", 0, ("kill", "kill")),
+                                        ("interest", 5, ("kill", "kill")), ("limits", DOORS, ("stop", "stop")),
+                                        ("limits", 5, ("restore", "kill")), ("interest", 0, ("restore", "restore")))],
+        at_once=4)
