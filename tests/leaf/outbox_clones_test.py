@@ -82,6 +82,23 @@ def test_an_outage_of_one_clone():
             equal([sorted(numbers(fleet.office, "telemetry")), first.outbox()["repeated"]], [list(range(52)), 0])
 
 
+def test_an_image_with_unsent_messages():
+    """The second clone finds them at the hub, behind the first clone's own messages, and after the duplicate window."""
+    with Fleet() as fleet:
+        add_forgetful_stream(fleet)
+        image = add_unnamed(fleet, "image")
+        image.disconnect()
+        report(image, 0, 5)
+        image.server.stop()
+        for name, first in ("a", 5), ("b", 10):
+            edge = add_unnamed(fleet, name, image)
+            report(edge, first, 5)
+            drain(edge)
+            edge.server.stop()
+            let_the_hub_forget(fleet.hubs[0], fleet.office)
+        equal(numbers(fleet.office, "telemetry"), list(range(15)))
+
+
 def test_the_name_is_stored_before_the_first_message():
     """The publisher does not wait until the outbox is ready, and the next start precedes the first link."""
     with Fleet() as fleet:
