@@ -27,7 +27,8 @@ from tests.support.server_process import PATIENCE_S, Client, ServerProcess, WebS
 OF_THE_IMAGE = "server/package/image/nats-server.conf"
 # $NAME is a machine's address in a private network.
 VARIABLES = {"NAME": '"0.0.0.0"', "ADDRESS": '"127.0.0.1:8080"', "PAGE": '"http://127.0.0.1:8000"', "VAN": "van",
-             "HUB": '"nats://127.0.0.1:7422"', "COPIES": "copies", "PASSWORD": "secret"}
+             "HUB": '"nats://127.0.0.1:7422"', "COPIES": "copies", "PASSWORD": "secret",
+             "WEBSOCKET": '"127.0.0.1:8080"', "MONITOR": '"127.0.0.1:8222"'}
 PORT = re.compile(r"\b(?:listen|listeners|port|host)\s*[:={\[]|\b(?:websocket|mqtt)\s*:?\s*\{")
 LISTENER = re.compile(r"Listening for (\w+) \w+ on (?:(\w+)://)?(\S+):(\d+)\b")
 TLS = ssl.SSLContext(ssl.PROTOCOL_TLS_CLIENT)

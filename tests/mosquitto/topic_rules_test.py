@@ -77,7 +77,9 @@ def case_warnings_name_the_subject_that_was_meant():
         ("allow", "a/{{claim(https://example.org/id)}}", 'write "a.{{claim(https://example.org/id)}}"'),
         *(("deny", rule, None) for rule in ("a.>", "home.1//5", "living/_room", "/.a./", "a./*", "a.{{claim(a/+/b)}}")),
     ):
-        with ServerProcess(sys.argv[1], users({"publish": {side: rule}}), ["-t"]) as checked:
+        # Unlike a user's own permissions, these may have claims.
+        config = "host: 127.0.0.1, accounts " + json.dumps({"A": {"default_permissions": {"publish": {side: rule}}}})
+        with ServerProcess(sys.argv[1], config, ["-t"]) as checked:
             status, log = checked.end()
         equal((rule, status, len(log.splitlines())), (rule, 0, 2 if words else 1))
         check(not words or (words in log and f'"{rule}"' in log), log)

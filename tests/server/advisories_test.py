@@ -351,7 +351,7 @@ def test_who_may_connect():
     for other in told[1:]:
         equal(told[0], other)
     # A user, of the system account even, closes the door as soon as anything is said about logins.
-    equal([ends[0] == [] for _, ends in told[0]], [True, True, False, False, False, False, True, True, True])
+    equal([ends[0] == [] for _, ends in told[0]], [True, True, False, False, False, False, True, True])
 
 
 def test_accounts_of_operators():
