@@ -116,7 +116,7 @@ std::string_view no_auth_user_of(const Options& options, WayIn way) {
   const WayRules& rules = rules_of(way);
   const Authorization& block = authorization_of(options, way);
   if (!way.is_further_listener()) return block.no_auth_user;
-  // The user of a WebSocket listener counts for another protocol only where the `websocket` block would.
+  // The user of a WebSocket listener counts for no leaf node, and for MQTT only if the `mqtt` block sets no login or user.
   const bool of_listener =
       rules.own_block == rules.port_block ||
       (rules.own_block == ConfigBlock::mqtt && &block != &options.mqtt.authorization);

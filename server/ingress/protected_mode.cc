@@ -92,16 +92,17 @@ std::string protection_text(const Options& options, WayIn way) {
   return text;
 }
 
+bool refuses_other_machines(const Options& options, WayIn port) {
+  bool refuses = false;
+  for (const WayIn way : open_ways(options))
+    refuses |= shares_port(port, way) && accepts_without_login(options, way);
+  return refuses && is_protected_port(options, port);
+}
+
 std::vector<std::string> protection_notices(const Options& options) {
   std::vector<std::string> lines;
-  const std::vector<WayIn> ways = open_ways(options);
-  for (const WayIn port : open_listeners(options)) {
-    bool refuses = false;
-    for (const WayIn way : ways)
-      refuses |= shares_port(port, way) && accepts_without_login(options, way);
-    if (refuses && is_protected_port(options, port))
-      lines.push_back(protection_text(options, port));
-  }
+  for (const WayIn port : open_listeners(options))
+    if (refuses_other_machines(options, port)) lines.push_back(protection_text(options, port));
   if (options.monitor_port() != 0 && options.monitor_host().empty())
     lines.push_back(protection_text(options, kPageClient));
   return lines;

@@ -42,7 +42,10 @@ bool is_monitoring_closed(const Options& options, const net::PeerAddress& peer);
 // Explains a refusal on the port of `way`, and names the key that opens this port. For clients and the log.
 std::string protection_text(const Options& options, WayIn way);
 
-// One line for each port on which protected mode refuses clients that would otherwise be served.
+// True if protected mode refuses clients that `port`, one of open_listeners(), would otherwise serve.
+bool refuses_other_machines(const Options& options, WayIn port);
+
+// One line for each such port, and for a closed monitoring port.
 std::vector<std::string> protection_notices(const Options& options);
 
 }  // namespace pipit

@@ -327,6 +327,20 @@ def a_reload_that_removes_the_login_closes_other_machines():
             equal((far.line(), near.flush()), (None, []))
 
 
+def a_hub_advertises_no_address_that_refuses_the_leaf_node():
+    for leafnodes, flags, count in (
+        ("", [], 0),
+        ("", ["-a", "0.0.0.0"], 1),
+        ("authorization { user: ann, password: secret }", [], 1),
+        ("advertise: hub.example", [], 1),
+    ):
+        with (
+            ServerProcess(PIPIT, f"port: -1, leafnodes {{ port: -1\n{leafnodes} }}", flags) as server,
+            closing(Client(dial(number_of(server, "leafnodes"), LOCAL))) as leaf,
+        ):
+            check(len(leaf.info["leafnode_urls"]) == count, leafnodes, flags, leaf.info)
+
+
 def a_unix_socket_needs_no_login():
     with ServerProcess(PIPIT, 'port: -1, listeners: [ { protocol: nats, unix: "@DIR@/s" } ]') as server:
         equal(noticed(server.ready().read_log()), ["client"])
@@ -385,6 +399,7 @@ CASES = [(row.name, partial(check_row, row)) for row in TABLE] + [
         a_silent_client_learns_the_cause,
         devices_get_a_connack_that_they_can_read,
         a_reload_that_removes_the_login_closes_other_machines,
+        a_hub_advertises_no_address_that_refuses_the_leaf_node,
         a_unix_socket_needs_no_login,
         an_adopted_socket_needs_no_login,
         the_images_default_replaces_no_written_host,

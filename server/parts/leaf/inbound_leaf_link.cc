@@ -13,6 +13,7 @@
 #include "server/config/leaf_compression.h"
 #include "server/config/version.h"
 #include "server/crypto/identity.h"
+#include "server/ingress/protected_mode.h"
 
 namespace pipit {
 
@@ -55,8 +56,11 @@ proto::LeafInfo InboundLeafLink::info() const {
   info.domain = own.domain;
   info.client_id = shown_number(cid_);
   info.info_on_connect = true;
+  // Protected mode serves this leaf node at the address that it knows, but may refuse it at that of another interface.
+  const bool may_be_refused = settings.options.leafnodes.advertise.empty() && !peer().needs_login &&
+                              refuses_other_machines(settings.options, kLeafTcp);
   // The usual port may have other TLS than the listener that this leaf node knows.
-  if (!way_.is_further_listener()) info.leaf_urls = directory_.urls;
+  if (!way_.is_further_listener() && !may_be_refused) info.leaf_urls = directory_.urls;
   info.tls_required = way_.transport == Transport::tcp && settings.tls(way_).enabled();
   info.tls_verify = info.tls_required && settings.tls(way_).verify;
   return info;
