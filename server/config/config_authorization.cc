@@ -312,6 +312,14 @@ void read_permissions(const ConfigValue& v, Permissions& out, bool with_claims,
   AuthorizationReader(origins, faults).permissions(v, out, with_claims);
 }
 
+std::string fault_of_deny_templates(const Permissions& permissions, bool with_claims) {
+  for (const SubjectPermissions* const side : {&permissions.publish, &permissions.subscribe})
+    for (const std::string& pattern : side->deny)
+      if (std::string fault = fault_of_templates(pattern, with_claims); !fault.empty())
+        return fault;
+  return {};
+}
+
 void reserve_users(const ConfigValue& root, Options& options) {
   size_t count = options.authorization.users.size() + 1;  // and kGlobalUser
   const auto add = [&count](const ConfigValue& block) {
@@ -432,11 +440,9 @@ void validate_authorization(const Options& options, ConfigFaults& faults) {
         if (const std::string text = fault_of_rule(pattern, with_queue); !text.empty())
           fault(at(*list), text);
     // The reader has seen neither a program's users, nor whether default permissions are for `openid`.
-    for (const std::vector<std::string>* const list : {&publish.deny, &subscribe.deny})
-      for (const std::string& pattern : *list)
-        if (const std::string text = fault_of_templates(pattern, !all.openid.empty());
-            !text.empty() && !std::exchange(has_unknown_template, true))
-          fault(at(*list, user.name, user.nkey), text);
+    if (const std::string text = fault_of_deny_templates(user.permissions, !all.openid.empty());
+        !text.empty() && !std::exchange(has_unknown_template, true))
+      fault(at(user.name, user.nkey), text);
   }
 }
 

@@ -20,6 +20,8 @@ AccountUsersReader account_users_reader(ConfigOrigins& origins, ConfigFaults& fa
 // Reads the `permissions` of a user or of another login method. `with_claims`: they may contain {{claim(NAME)}}.
 void read_permissions(const ConfigValue& v, Permissions& out, bool with_claims,
                       ConfigOrigins& origins, ConfigFaults& faults);
+// Returns an error if a `deny` rule has a template that would stay literal text, and otherwise an empty string.
+std::string fault_of_deny_templates(const Permissions& permissions, bool with_claims);
 // Reserves space for every user in the file, so that field addresses stay stable during parsing.
 void reserve_users(const ConfigValue& root, Options& options);
 // If only the system account has users and no other authentication is configured, lets other

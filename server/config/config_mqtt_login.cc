@@ -79,6 +79,11 @@ class MqttLoginReader : private ConfigReader {
   MqttLogin& o_;
 };
 
+std::string fault_of_device_rules(const Permissions& permissions) {
+  const std::string fault = fault_of(permissions);
+  return fault.empty() ? fault_of_deny_templates(permissions, false) : fault;
+}
+
 // Returns the error in `login`, or an empty string.
 std::string fault_of_login(const Options& options, const MqttLogin& login, const TlsOptions& tls) {
   using Name = MqttLogin::Name;
@@ -95,9 +100,9 @@ std::string fault_of_login(const Options& options, const MqttLogin& login, const
     return "`name: password` needs users in `authorization`";
   for (const auto& [name, permissions] : login.users) {
     if (name.empty()) return "a user needs a name; clients without one become the no_auth_user";
-    if (std::string fault = fault_of(permissions); !fault.empty()) return fault;
+    if (std::string fault = fault_of_device_rules(permissions); !fault.empty()) return fault;
   }
-  return fault_of(login.default_permissions);
+  return fault_of_device_rules(login.default_permissions);
 }
 
 }  // namespace

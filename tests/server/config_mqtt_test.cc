@@ -3,6 +3,8 @@
 #include <string>
 
 #include "pipit/options.h"
+#include "server/config/config.h"
+#include "server/config/config_mqtt_login.h"
 
 using namespace pipit;
 
@@ -37,4 +39,21 @@ TEST_CASE("faults in an mqtt block have their place") {
   CHECK(fault_in("mqtt { max_clients: 5 }") == "config:1:8: unknown field \"max_clients\"");
   CHECK(fault_in("mqtt { max_ack_pending: 70000 }") == "config:1:8: must be between 0 and 65535");
   CHECK(fault_in("mqtt: on").starts_with("config:1:1: expected a map, found a boolean"));
+}
+
+TEST_CASE("a program's mqtt_login cannot deny by an unknown template") {
+  const auto count_errors = [](const char* rule, bool is_default) {
+    Options options;
+    options.mqtt.port = -1;
+    MqttLogin& login = options.mqtt.mqtt_login;
+    login.name = MqttLogin::Name::unchecked;
+    (is_default ? login.default_permissions : login.users["lamp"]).publish.deny = {rule};
+    ConfigFaults faults;
+    validate_mqtt_logins(options, faults);
+    return faults.errors.size();
+  };
+  for (const bool is_default : {true, false}) {
+    CHECK(count_errors("a.{{name()}}", is_default) == 0);
+    CHECK(count_errors("a.{{user()}}", is_default) == 1);
+  }
 }
