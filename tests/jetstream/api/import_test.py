@@ -88,6 +88,7 @@ def streams(genuine, pipit):
         source = digest(old.folder)
         status, said = run_import(pipit, old.folder / "js", new.folder / "js")
         check((status, said.count("not imported")) == (0, 0), status, said)
+        equal([path for path in (new.folder / "js").rglob("*") if path.stat().st_mode & 0o077], [])
         check("JOBS: 17 messages, 1 consumers\n" in said, said)
         check(f"{len(all_names)} of {len(all_names)} streams imported" in said, said)
         status, said = run_import(pipit, old.folder / "js" / "jetstream", new.folder / "js")

@@ -4,15 +4,19 @@
 #include <cstddef>
 #include <fstream>
 #include <set>
+#include <span>
 #include <string_view>
 
+#include "jetstream/store/disk/disk_vfs.h"
+#include "jetstream/store/vfs.h"
 #include "protocol/sha256.h"
 #include "transport/platform/file.h"
 
 namespace pipit {
 namespace {
 
-constexpr const char* kRecordName = "/imported";
+constexpr const char* kRecordName = "imported";
+constexpr const char* kFreshRecordName = "imported.new";
 constexpr size_t kRecordLine = 65;  // a digest in hexadecimal digits, and the end of the line
 constexpr size_t kRecordMost = 64u << 20;
 
@@ -42,18 +46,34 @@ std::string record_line(const NatsStream& stream) {
   return proto::hex(digest.finish()) + '\n';
 }
 
+Result<void> write_fresh_record(js::store::Vfs& folder, const std::string& record) {
+  auto opened = folder.open(kFreshRecordName, js::store::Vfs::Mode::create);
+  if (!opened) return opened.take_error();
+  js::store::File& file = *opened.value();
+  PIPIT_TRY(file.truncate(0));
+  PIPIT_TRY(js::store::write_all(file, std::as_bytes(std::span(record)), 0));
+  return file.sync();
+}
+
 }  // namespace
 
 Result<void> write_import_record(const std::string& store, const std::vector<NatsStream>& streams) {
   std::string record;
   for (const NatsStream& stream : streams) record += record_line(stream);
-  // Readable by all, because root may import for a service that runs as another user.
-  return net::replace_file(store + kRecordName, record, 0644, net::Sync::yes);
+  // Unlike net::replace_file(), a DiskVfs gives root's files to the service that owns the store.
+  auto opened = js::store::DiskVfs::open_unlocked(store);
+  if (!opened) return opened.take_error();
+  js::store::Vfs& folder = *opened.value();
+  Result<void> done = write_fresh_record(folder, record);
+  if (done) done = folder.rename(kFreshRecordName, kRecordName);
+  if (done) return folder.sync_names();
+  (void)folder.remove(kFreshRecordName);
+  return done;
 }
 
 std::optional<std::vector<std::string>> changed_since_import(
     const std::string& store, const std::vector<NatsStream>& streams) {
-  const auto record = net::read_file(store + kRecordName, kRecordMost);
+  const auto record = net::read_file(store + '/' + kRecordName, kRecordMost);
   if (!record) return std::nullopt;
   std::set<std::string_view> imported;
   for (size_t at = 0; at < record.value().size(); at += kRecordLine)
