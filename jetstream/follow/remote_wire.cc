@@ -40,7 +40,7 @@ HostMessage unanswered_request(std::string_view subject, std::string_view header
 // A closed shard reaches no origin, so callers treat it like a link that is down.
 void RemoteWire::on_reactor(const std::function<void(Host&)>& task) {
   (void)homes_.run(home_, [&](Shard& shard) {
-    if (shard.host() != nullptr) task(*shard.host());
+    if (shard.host() != nullptr && !is_closed_) task(*shard.host());
   });
 }
 
@@ -131,6 +131,7 @@ void RemoteWire::send(const std::string& subject, const std::string& headers) {
 
 void RemoteWire::close(const std::string& subject) {
   (void)homes_.post(home_, [&shard = homes_.shard(home_), self = shared_from_this(), subject] {
+    self->is_closed_ = true;
     Host* const host = shard.host();
     if (host == nullptr) return;
     end(*host, self->answers_to_);

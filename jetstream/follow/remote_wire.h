@@ -78,7 +78,7 @@ class RemoteWire final : public std::enable_shared_from_this<RemoteWire> {
     RemoteWire& wire_;
   };
   static void end(Host& host, Host::Subscription& subscription);
-  // Runs `task` on the reactor and waits for it, unless the reactor has closed.
+  // Runs `task` on the reactor and waits for it, unless the reactor or this has closed.
   void on_reactor(const std::function<void(Host&)>& task);
 
   Homes& homes_;
@@ -89,6 +89,7 @@ class RemoteWire final : public std::enable_shared_from_this<RemoteWire> {
   Deliveries deliveries_{*this};
   Host::Subscription answers_to_ = 0, deliveries_to_ = 0;
   bool acks_ = false;
+  bool is_closed_ = false;  // a step that overlaps close() must not subscribe again
 
   mutable std::mutex mutex_;  // protects the members below
   std::optional<Answer> answer_;
