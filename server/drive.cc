@@ -11,55 +11,6 @@
 namespace pipit {
 namespace {
 
-// A thread for each reactor.
-class OwnThreads final : public Drive {
- public:
-  using Drive::Drive;
-  ~OwnThreads() override { wait(); }
-
-  Result<void> start() override {
-    const std::lock_guard lock(mutex_);
-    for (auto& loop : loops_) {
-      try {
-        threads_.emplace_back([&reactor = *loop] {
-          net::name_thread(("reactor-" + std::to_string(reactor.reactor().index())).c_str());
-          reactor.run();
-        });
-      } catch (const std::system_error& error) {
-        return Error{Errc::io, error.code().value(), "Server::start", "cannot start a thread"};
-      }
-    }
-    return {};
-  }
-  void end(ReactorLoop& loop, std::function<void()> gone) override {
-    loop.loop().stop();
-    gone();
-  }
-  bool has_own_threads() const override { return true; }
-  bool on_own_thread() const override {
-    return std::any_of(loops_.begin(), loops_.end(), [](const auto& loop) { return loop->here(); });
-  }
-  void wait() override {
-    if (on_own_thread()) return;
-    const std::lock_guard lock(mutex_);
-    for (std::thread& thread : threads_)
-      if (thread.joinable()) thread.join();
-    // Reactors without a thread end here. Afterwards the server can be destroyed at once.
-    for (size_t i = threads_.size(); i < loops_.size(); ++i) {
-      loops_[i]->run();
-      loops_[i]->leave();
-    }
-  }
-  // Callbacks of two servers may stop each other.
-  void wait_in_stop() override {
-    if (!CallbackScope::here()) wait();
-  }
-
- private:
-  std::mutex mutex_;
-  std::vector<std::thread> threads_;
-};
-
 // One reactor, turned by a thread of the host's: the one that created the server.
 class HostThread : public Drive {
  public:
@@ -136,12 +87,62 @@ class CallerDriven final : public HostThread {
 std::unique_ptr<Drive> Drive::make(const Options& options, ReactorLoops& loops) {
   if (options.loop != nullptr) return std::make_unique<HostLoop>(loops);
   if (options.reactors == 0) return std::make_unique<CallerDriven>(loops);
-  return std::make_unique<OwnThreads>(loops);
+  return std::make_unique<ThreadedDrive>(loops);
 }
 
 Result<void> Drive::poll() {
   return Error{Errc::invalid_argument, 0, "Server::poll",
                "this server does not use poll(); that mode requires Options::reactors = 0"};
+}
+
+void Drive::run_on_threads(Chore chore) {
+  for (const auto& loop : loops_) loop->reactor().mailbox().post(chore);
+}
+
+Result<void> ThreadedDrive::start() {
+  const std::lock_guard lock(mutex_);
+  return start_threads();
+}
+
+Result<void> ThreadedDrive::start_threads() {
+  for (auto& loop : loops_) {
+    try {
+      threads_.emplace_back([&reactor = *loop] {
+        net::name_thread(("reactor-" + std::to_string(reactor.reactor().index())).c_str());
+        reactor.run();
+      });
+    } catch (const std::system_error& error) {
+      return Error{Errc::io, error.code().value(), "Server::start", "cannot start a thread"};
+    }
+    ++started_;
+  }
+  return {};
+}
+
+void ThreadedDrive::end(ReactorLoop& loop, std::function<void()> gone) {
+  loop.loop().stop();
+  gone();
+}
+
+bool ThreadedDrive::on_own_thread() const {
+  return std::any_of(loops_.begin(), loops_.end(), [](const auto& loop) { return loop->here(); });
+}
+
+void ThreadedDrive::wait() {
+  if (on_own_thread()) return;
+  const std::lock_guard lock(mutex_);
+  for (std::thread& thread : threads_)
+    if (thread.joinable()) thread.join();
+  // Reactors without a thread end here. Afterwards the server can be destroyed at once.
+  for (size_t i = started_; i < loops_.size(); ++i) {
+    loops_[i]->run();
+    loops_[i]->leave();
+  }
+}
+
+// Callbacks of two servers may stop each other.
+void ThreadedDrive::wait_in_stop() {
+  if (!CallbackScope::here()) wait();
 }
 
 }  // namespace pipit

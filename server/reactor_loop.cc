@@ -12,13 +12,6 @@
 #include "transport/tcp_stream.h"
 
 namespace pipit {
-namespace {
-
-// How long what comes by sockets may stay unseen while the program's own clients keep poll() busy:
-// a look costs what ten messages between them do.
-constexpr int64_t kLookNs = 50'000;
-
-}  // namespace
 
 ReactorLoop::ReactorLoop(Broker& broker, const Listeners& listeners, uint16_t index,
                          uint32_t reactors, uv_loop_t* host)
@@ -55,6 +48,23 @@ void ReactorLoop::run() {
   if (!ended_) loop_.run();
 }
 
+int64_t ReactorLoop::step(Sharer& sharer, bool polls) {
+  const ReactorThread::Working working;
+  const ThreadOwner::Claim claim(reactor_.owner());
+  reactor_.doorbell()->settle();
+  reactor_.pulse().settle();
+  sharer_ = &sharer;
+  if (polls) {
+    poll_began_ns_ = net::Loop::now_ns();
+    loop_.turn();
+    reactor_.peer_time().note_poll(poll_began_ns_);
+  }
+  turn();
+  sharer_ = nullptr;
+  leave();
+  return loop_.timeout_ms();
+}
+
 void ReactorLoop::poll() {
   if (ended_) return;
   const ReactorThread::Working working;
@@ -85,6 +95,7 @@ void ReactorLoop::show_work() {
 void ReactorLoop::wake() {
   const bool is_here = here();
   if (is_here) loop_.do_not_sleep(true);
+  if (!is_here && sharer_ != nullptr && sharer_->wake(*this)) return;
   if (!is_here || host_waits_.load(std::memory_order_relaxed)) loop_.wake();
 }
 
@@ -215,6 +226,7 @@ std::unique_ptr<net::ByteStream> ReactorLoop::join(Dialed& dialed) {
 
 // libuv polls the sockets between any two of these calls.
 void ReactorLoop::turn_before_poll() {
+  if (sharer_ != nullptr) return;  // step() turns after the poll
   reactor_.peer_time().note_poll(poll_began_ns_);
   turn();
   poll_began_ns_ = reactor_.now_ns();

@@ -38,6 +38,20 @@ class ReactorLoop {
     virtual void abandon() = 0;
   };
 
+  // A thread that turns several reactors by step().
+  class Sharer {
+   public:
+    // [that thread, inside step()] There is work for another reactor. False: this thread does not turn it.
+    virtual bool wake(ReactorLoop& other) = 0;
+
+   protected:
+    ~Sharer() = default;
+  };
+
+  // How long what comes by sockets may stay unseen while other work keeps a thread busy: a look
+  // costs what ten messages between in-process clients do.
+  static constexpr int64_t kLookNs = 50'000;
+
   // `host`: the loop to be a guest on; null: a loop of its own.
   ReactorLoop(Broker& broker, const Listeners& listeners, uint16_t index, uint32_t reactors,
               uv_loop_t* host);
@@ -55,10 +69,13 @@ class ReactorLoop {
   }
   // [its thread] Call this after run() on a thread that continues with other work.
   void leave() { reactor_.doorbell()->leave(); }
-  // [any thread] Is this its thread?
+  // [any thread] Is this its thread? That of step() counts only during the call.
   bool here() const { return reactor_.doorbell()->here(); }
-  // [its thread] A loop of its own, until it has ended. Nothing if it has.
+  // [its thread] A loop of its own, until it has ended or loop().stop() is called. Nothing if it has ended.
   void run();
+  // [any thread, while no other turns it] A loop of its own: one turn, which begins with the events of backend_fd() if `polls`.
+  // Returns the milliseconds after which the next step has to poll; -1: when backend_fd() is readable.
+  int64_t step(Sharer& sharer, bool polls);
   // [its thread] A loop of its own: what there is to do now, without waiting for more. Looks at the
   // sockets unless it did a moment ago and clients in the process have something for it.
   void poll();
@@ -121,6 +138,8 @@ class ReactorLoop {
   void show_work();
   void adopt_here(Arrival&& arrival);
   void check_wait();
+
+  static inline thread_local Sharer* sharer_ = nullptr;  // inside step()
 
   Broker& broker_;
   net::Loop loop_;

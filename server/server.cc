@@ -40,7 +40,8 @@ Result<std::unique_ptr<Server>> Server::create_with(Options options,
 Result<std::unique_ptr<Server>> Server::Impl::create(Options options, const PartList& parts,
                                                      int64_t health_minute_ns,
                                                      uint64_t inherited_memory_limit,
-                                                     DefaultStore default_store) {
+                                                     DefaultStore default_store,
+                                                     Drive::Maker make_drive) {
   net::reserve_standard_descriptors();
   Result<PartList> types = complete_parts(parts);
   if (!types) return types.take_error();
@@ -52,7 +53,7 @@ Result<std::unique_ptr<Server>> Server::Impl::create(Options options, const Part
                                      inherited_memory_limit);
   impl->broker_.default_store = std::move(default_store);
   impl->warn_of(misfit);
-  PIPIT_TRY(impl->bind());
+  PIPIT_TRY(impl->bind(make_drive));
   return std::unique_ptr<Server>(new Server(std::move(impl)));
 }
 

@@ -27,7 +27,7 @@ Server::Impl::Impl(Options options, PartList types, int64_t health_minute_ns,
   for (const PartType* const type : types_) parts_.push_back(type->make(context_));
 }
 
-Result<void> Server::Impl::bind() {
+Result<void> Server::Impl::bind(Drive::Maker make_drive) {
   const Options& options = broker_.options;
   PIPIT_TRY(listeners_.load_certificates(options));
   PIPIT_TRY(start_parts(StartStep::before_ports));
@@ -57,7 +57,12 @@ Result<void> Server::Impl::bind() {
     gate_.pass([doorbell = loop->reactor().doorbell()] { doorbell->resume(); });
   }
   broker_.owner = this;
-  drive_ = Drive::make(options, loops_);
+  if (make_drive != nullptr) {
+    auto made = make_drive(loops_);
+    if (!made.ok()) return made.take_error();
+    drive_ = std::move(made).value();
+  }
+  if (drive_ == nullptr) drive_ = Drive::make(options, loops_);
   return {};
 }
 

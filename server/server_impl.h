@@ -38,13 +38,15 @@ class Server::Impl final : private BrokerOwner {
   static Result<std::unique_ptr<Server>> create(Options options, const PartList& parts,
                                                 int64_t health_minute_ns,
                                                 uint64_t inherited_memory_limit = 0,
-                                                DefaultStore default_store = {});
+                                                DefaultStore default_store = {},
+                                                Drive::Maker make_drive = nullptr);
   static Broker& broker_of(Server& server) { return server.impl_->broker_; }
+  static Drive& drive_of(Server& server) { return server.impl_->drive(); }
   // `types`: a result of complete_parts().
   Impl(Options options, PartList types, int64_t health_minute_ns, uint64_t inherited_memory_limit);
   ~Impl() override;
 
-  Result<void> bind();
+  Result<void> bind(Drive::Maker make_drive);
   Result<void> start();
   void lame_duck(std::function<void()> done);
   void begin_stop(std::function<void()> done);

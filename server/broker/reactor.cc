@@ -257,6 +257,7 @@ void Reactor::wake_up() {
 void Reactor::end_turn(int64_t end_ns) {
   const int64_t took_ns = end_ns - (turn_began_ns_ == 0 ? now_ns_ : turn_began_ns_);
   turn_began_ns_ = end_ns;
+  pulse_.add_work(took_ns);
   peer_time_.note_running(end_ns);
   longest_turn_us_.note(static_cast<uint64_t>(took_ns) / 1000, end_ns / broker_.health_minute_ns);
 }

@@ -1,7 +1,11 @@
 #include "server/process/adjust_options.h"
 
+#include "server/process/sharing/sharing_rule.h"
+
 namespace pipit {
 
 void adjust_options(Options& /*options*/) {}
+
+std::unique_ptr<SharingRule> make_sharing_rule() { return std::make_unique<SharingRule>(); }
 
 }  // namespace pipit

@@ -5,8 +5,8 @@
 #include <utility>
 
 #include "server/broker/broker.h"
-#include "server/broker/reactor.h"
 #include "server/buffers/budget/limit_sizes.h"
+#include "server/drive.h"
 #include "server/files/control_groups.h"
 #include "server/files/process_usage.h"
 #include "server/process/platform/own_process.h"
@@ -41,7 +41,7 @@ uint64_t inherited_memory_limit() {
   return bytes < net::physical_memory_bytes() ? bytes / 4 * 3 : 0;
 }
 
-HeapWatch::HeapWatch(Broker& broker) : broker_(broker), ledger_(broker.memory) {
+HeapWatch::HeapWatch(Broker& broker, Drive& drive) : drive_(drive), ledger_(broker.memory) {
   if (auto started = net::start_thread("pipit-heap", [this] { run(); }))
     thread_ = std::move(started).value();
 }
@@ -85,8 +85,7 @@ void HeapWatch::run() {
       const int64_t before = std::exchange(bytes, unreported(ledger_));
       least_since_return = bytes;
       if (limit == 0 && bytes > least + kWorthReturning && began >= next_return)
-        for (Reactor* const reactor : broker_.reactors)
-          reactor->mailbox().post(shrink_heap_of_thread);
+        drive_.run_on_threads(shrink_heap_of_thread);
       const auto in_vain = before - bytes < kWorthReturning ? cost : 0ns;
       next_return = began + std::max<Clock::duration>(3s, 500 * in_vain);
     }

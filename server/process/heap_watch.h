@@ -12,6 +12,7 @@
 
 namespace pipit {
 
+class Drive;
 struct Broker;
 
 // The memory limit that follows from the control group: three quarters of its limit. The rest is for the kernel's socket
@@ -20,15 +21,15 @@ uint64_t inherited_memory_limit();
 
 class HeapWatch {
  public:
-  // `broker` outlives it. If the system has no thread for it, the server runs without it.
-  explicit HeapWatch(Broker& broker);
+  // Both outlive it. If the system has no thread for it, the server runs without it.
+  HeapWatch(Broker& broker, Drive& drive);
   ~HeapWatch();
   HeapWatch(const HeapWatch&) = delete;
 
  private:
   void run();
 
-  Broker& broker_;
+  Drive& drive_;
   MemoryLedger& ledger_;
   std::mutex mutex_;
   std::condition_variable stop_;

@@ -9,6 +9,7 @@ if has_part['jetstream'] and has_part['mqtt']
   process_sources += files('backup_file.cc', 'export_backup.cc')
 endif
 subdir('mosquitto')
+subdir('sharing')
 # A library of its own, so that a new commit compiles one line. Sources without .git may lie in another project's repository.
 commit = get_option('commit') == '' ? 'unknown' : get_option('commit')
 git = find_program('git', native: true, required: false)

@@ -26,6 +26,7 @@
 #include "server/ingress/listener.h"
 #include "server/ingress/protected_mode.h"
 #include "server/parts/built_parts.h"
+#include "server/process/adjust_options.h"
 #include "server/process/check_store.h"
 #include "server/process/commit.h"
 #include "server/process/cpu_count.h"
@@ -46,6 +47,7 @@
 #include "server/process/platform/start_signals.h"
 #include "server/process/ports_file.h"
 #include "server/process/reload.h"
+#include "server/process/sharing/shared_drive.h"
 #include "server/process/watchdog.h"
 #include "server/server_impl.h"
 #include "transport/platform/error.h"
@@ -319,6 +321,10 @@ std::string with_limit(const Error& error) {
   return error.text;
 }
 
+Result<std::unique_ptr<Drive>> make_drive(ReactorLoops& loops) {
+  return make_shared_drive(loops, make_sharing_rule());
+}
+
 // Runs until a signal ends it.
 int serve(Options options, ProcessOptions process, const Flags& flags,
           const std::vector<std::string>& notices, const std::string& program,
@@ -382,7 +388,7 @@ int serve(Options options, ProcessOptions process, const Flags& flags,
   auto store = PIPIT_JETSTREAM ? choose_default_store(options.jetstream) : DefaultStore();
   if (!store.ok()) return fail(store.error().text);
   auto created = Server::Impl::create(std::move(options), built_parts(), health_minute_ns,
-                                      inherited_limit, std::move(store).value());
+                                      inherited_limit, std::move(store).value(), make_drive);
   if (!created.ok()) return fail(with_limit(created.error()));
   Server& server = *created.value();
   announce(server, shown, plain_passwords, say);
@@ -394,9 +400,10 @@ int serve(Options options, ProcessOptions process, const Flags& flags,
   start_signals.reset();
   return_free_memory();
   Broker& broker = Server::Impl::broker_of(server);
-  const HeapWatch heap_watch(broker);
+  Drive& drive = Server::Impl::drive_of(server);
+  const HeapWatch heap_watch(broker, drive);
   std::optional<Watchdog> watchdog(std::in_place, broker);
-  for (Reactor* const reactor : broker.reactors) reactor->mailbox().post(reserve_crash_stack);
+  drive.run_on_threads(reserve_crash_stack);
 
   // A client may request a reload as soon as the log names the ports, and a reload replaces `process`.
   std::unique_lock starting(reload_mutex);

@@ -1,5 +1,6 @@
-# The broker that tests run: `pipit` with longer default timeouts. It has a folder of its own, because tests expect that name.
-long_limits = files('long_limits.cc')
+# The broker that tests run: `pipit` with longer default timeouts, and random moves of reactors on request.
+# It has a folder of its own, because tests expect that name.
+long_limits = files('long_limits.cc', 'random_moves.cc')
 test_broker = executable('pipit', '../../server/process/pipit_main.cc', long_limits,
   dependencies: [server_without_tls, tls_of_broker],
   link_args: fold_code + (static_broker ? ['-static'] : pack_relocations), override_options: small)

@@ -13,6 +13,9 @@ if host_machine.system() == 'windows'
 endif
 sources = files('crash_report_posix.cc', 'log_descriptor_posix.cc', 'own_process_posix.cc', 'reload_answer_posix.cc', 'service_notify_posix.cc',
   'signals_posix.cc', 'start_signals_posix.cc', 'syslog_posix.cc')
+if platform_variant == 'linux.cc'
+  sources += files('loop_set_linux.cc')
+endif
 process_platform_libs = [
   static_library('pipit_process_platform', sources, kwargs: for_platform, dependencies: platform,
     build_by_default: not meson.is_subproject()),
