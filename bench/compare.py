@@ -4,7 +4,7 @@
     ./dev bench                             measure everything, save the figures as they come, write the pages
     ./dev bench --only PATTERN [--quick]    measure some scenarios and print them; nothing is written
     ./dev bench --storage                   measure bytes on the disk and many sources, and write only their tables
-    ./dev bench --unpinned                  measure the servers on all cores, and write only that table
+    ./dev bench --unpinned                  measure the servers on all cores, and write only that table and the README's
     ./dev bench --site                      measure idle WebSockets and latency at light load, and write only those rows
     ./dev bench --from FILE                 write the pages from saved figures
     ./dev bench --from FILE --only PATTERN  before that, measure these scenarios again and save them in FILE

@@ -11,7 +11,7 @@ from typing import NamedTuple
 from bench.chart import delay_chart
 from bench.figures import CPU, Figures, digits, table
 from bench.goals import GROWTH_FIELDS, goals_table
-from bench.scenarios import ALL, BOTH, BROKERS, DISK_SHAPES, FIXED_RATES, NATS, PIPIT, SOURCES
+from bench.scenarios import ALL, BOTH, BROKERS, DISK_SHAPES, FIXED_RATES, PIPIT, SOURCES
 
 BLOCK = re.compile(r"(<!--bench:(\w+)-->\n).*?(<!--end-->)", re.DOTALL)
 BUSY_PERCENT = 90  # a server that uses less of its core waits for the load generator
@@ -29,18 +29,20 @@ class Row(NamedTuple):
     scenario: str
     field: str = CPU
     scale: float = 1
-    of_nats: str = ""  # the scenario in which nats-server has its defaults, if that is another one
 
 
 # Each server has its own defaults here. So Pipit syncs before it acknowledges, and nats-server does not.
 HEADLINE = [
-    Row("median latency (99th percentile) at {rate} messages a second, µs", LIGHT_LOAD, PERCENTILES),
-    Row("CPU time of a delivery among 5,000 mostly idle WebSockets, µs", "site-ws-rooms"),
-    Row("CPU time of a message at full load, µs", "pubsub-128"),
-    Row("memory of an idle WebSocket without TLS, KB", "ws-idle", "resident_bytes_each", KB),
-    Row("storing 256 at a time: messages a second", "js-synced256-128", "per_second", of_nats="js-pub256-128"),
-    Row("storing one message at a time: wait for each, µs", "js-synced1-128", "p50_us", of_nats="js-pub1-128"),
+    Row("median latency (99th percentile) at 10,000 messages a second, µs", "unpinned-light", PERCENTILES),
+    Row("round trip of a request: median (99th percentile), µs", "unpinned-rr1-16", PERCENTILES),
+    Row("CPU time of a delivery among 5,000 mostly idle WebSockets, µs", "unpinned-site"),
+    Row("CPU time of a message at full load, µs", "unpinned-128"),
+    Row("memory of an idle WebSocket without TLS, KB", "unpinned-ws-idle", "resident_bytes_each", KB),
+    Row("storing 256 at a time: messages a second", "unpinned-js-pub256-128", "per_second"),
+    Row("storing one message at a time: wait for each, µs", "unpinned-js-pub1-128", "p50_us"),
 ]
+HEADLINE_CONDITIONS = ("Each server has its default settings, and shares all cores with the load generator. "
+                       "Messages are 128 bytes long, and requests 16.")
 MESSAGES = [
     Row("16 bytes", "pubsub-16"),
     Row("128 bytes", "pubsub-128"),
@@ -67,8 +69,10 @@ SITE = [
     Row("memory of a connection with TLS, KB", "site-wss-rooms", "resident_bytes_each", KB),
 ]
 UNPINNED = [
-    Row("CPU time of a message of 16 bytes, µs", "unpinned-16"),
-    Row("CPU time of a message of 128 bytes, µs", "unpinned-128"),
+    *HEADLINE,
+    Row("CPU time of a message at 10,000 a second, µs", "unpinned-light"),
+    Row("CPU time of a request, µs", "unpinned-rr1-16"),
+    Row("requests a second, 64 at a time", "unpinned-rr64-16", "per_second"),
     Row("million messages of 16 bytes a second", "unpinned-16", "per_second", 1e-6),
     Row("million messages of 128 bytes a second", "unpinned-128", "per_second", 1e-6),
 ]
@@ -125,15 +129,13 @@ def latency_cell(figures: Figures, scenario: str, server: str) -> str:
     return f"{median} ({tail})" if median[:1].isdigit() else median
 
 
-def headline_table(figures: Figures) -> str:
-    def cell(row: Row, scenario: str, server: str) -> str:
+def unpinned_table(figures: Figures, title: str, rows: list[Row]) -> str:
+    def cell(row: Row, server: str) -> str:
         if row.field == PERCENTILES:
-            return latency_cell(figures, scenario, server)
-        return figures.cell(scenario, server, row.field, row.scale)
+            return latency_cell(figures, row.scenario, server)
+        return figures.cell(row.scenario, server, row.field, row.scale)
 
-    return table(["", *BOTH], [
-        [row.what.format(rate=figures.cell(row.scenario, PIPIT, "rate")),
-         cell(row, row.scenario, PIPIT), cell(row, row.of_nats or row.scenario, NATS)] for row in HEADLINE])
+    return table([title, *BOTH], [[row.what, *(cell(row, server) for server in BOTH)] for row in rows])
 
 
 def latency_table(figures: Figures) -> str:
@@ -168,7 +170,8 @@ def storage_blocks(figures: Figures) -> dict[str, str]:
 
 
 def unpinned_blocks(figures: Figures) -> dict[str, str]:
-    return {"unpinned": plain_table(figures, "on all cores", UNPINNED)}
+    return {"unpinned": unpinned_table(figures, "on all cores", UNPINNED),
+            "headline": f"{unpinned_table(figures, '', HEADLINE)}\n\n{HEADLINE_CONDITIONS}"}
 
 
 def site_blocks(figures: Figures) -> dict[str, str]:
@@ -190,7 +193,7 @@ def write_storage(figures: Figures, root: Path) -> None:
 def write_rows(page: Path, name: str, new_table: str) -> None:
     """Updates the rows of a block for which `new_table` has figures. It inserts a new row after its predecessor."""
     def title(line: str) -> str:
-        return re.sub(r" at \S* messages a second", "", line.split("|")[1])  # The rate differs between runs.
+        return line.split("|")[1]
 
     [old] = (block[0] for block in BLOCK.finditer(page.read_text(encoding="utf-8")) if block[2] == name)
     lines = [line for line in old.splitlines() if line.startswith("|")]
@@ -209,7 +212,8 @@ def write_rows(page: Path, name: str, new_table: str) -> None:
 
 
 def write_unpinned(figures: Figures, root: Path) -> None:
-    write_blocks(root / "docs/PERFORMANCE.md", unpinned_blocks(figures))
+    for page in (root / "docs/PERFORMANCE.md", root / "README.md"):
+        write_blocks(page, unpinned_blocks(figures))
 
 
 def write_site(figures: Figures, root: Path) -> None:
@@ -218,14 +222,12 @@ def write_site(figures: Figures, root: Path) -> None:
                     {name: runs for name, runs in figures.runs.items() if re.search(SITE_SCENARIOS, name)})
     write_blocks(root / "docs/PERFORMANCE.md", site_blocks(shown))
     write_rows(root / "docs/PERFORMANCE.md", "delay", latency_table(shown))
-    write_rows(root / "README.md", "headline", headline_table(shown))
     write_rows(root / "bench/GOALS.md", "goals", goals_table(shown))
 
 
 def write_pages(figures: Figures, root: Path) -> None:
     blocks = {
         "conditions": figures.conditions,
-        "headline": headline_table(figures),
         "delay": latency_table(figures),
         "throughput": throughput_table(figures),
         "messages": plain_table(figures, "CPU time, µs", MESSAGES),

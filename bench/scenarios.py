@@ -50,7 +50,7 @@ PERCENTS = (10, 50, 90)
 CHART_PERCENTS = (1, 10, 30, 50, 70, 90)
 DELAY_PLANS = ("delay-tcp", "delay-ws", "delay-wss", "delay-mqtt", "delay-hub20")
 FIXED_RATES = {"delay-pairs4": 50_000, "delay-hub20": 10_000, "delay-hub100": 20_000}
-# In a run of 0.6 s, one pause of 6 ms sets the 99th percentile. The lightest load is in the README, and runs longest.
+# In a run of 0.6 s, one pause of 6 ms sets the 99th percentile. The lightest loads run longest.
 LATENCY_LONGER, LIGHT_LOAD_LONGER = 5, 10
 SITE_PAGES = {"site-ws-rooms": 5000, "site-wss-rooms": 2000, "site-wss-all": 2000}
 # The smaller size of each plan. The larger one is ten times as much.
@@ -82,6 +82,12 @@ SCENARIOS = [
         "pubsub-16", "pubsub-128", "pubsub-1k", "pubsub-64k", "fan100-128", "ws-pubsub-128", "wss-pubsub-128",
         "ws-fan1000-128", "rr1-16", "rr64-16")),
     *(Scenario(f"unpinned-{size}", plan=f"pubsub-{size}", is_pinned=False) for size in (16, 128)),
+    *(Scenario(f"unpinned-{plan}", plan=plan, is_pinned=False) for plan in ("rr1-16", "rr64-16")),
+    Scenario("unpinned-light", plan="delay-tcp", rate=10_000, longer=LIGHT_LOAD_LONGER, is_pinned=False),
+    Scenario("unpinned-site", plan="site-ws-rooms", count=SITE_PAGES["site-ws-rooms"], longer=4, is_pinned=False),
+    Scenario("unpinned-ws-idle", plan="ws-idle", once=True, is_pinned=False),
+    *(Scenario(f"unpinned-{plan}", plan=plan, sync_interval="", is_pinned=False)
+      for plan in ("js-pub1-128", "js-pub256-128")),
     *(Scenario(name) for name in ("queue4-128", "subs-100k-mix", "wsz-fan100-1k", "wsz-pubsub-b64-128")),
     *(Scenario(name, once=True) for name in ("pub-16", "nn4-16", "nn4-128")),
     # With --own-ids each page numbers its subscriptions in another way, so that no two are sent the same text.

@@ -28,6 +28,7 @@ def main() -> int:
     parser.add_argument("--only", metavar="PATTERN", default="", help="the scenes whose names it matches")
     parser.add_argument("--scale", metavar="FACTOR", type=float, default=1, help="multiplies all sizes")
     parser.add_argument("--alone", action="store_true", help="without nats-server")
+    parser.add_argument("--reactors", metavar="N", type=int, default=1, help="of Pipit")
     arguments = parser.parse_args()
     scenes = [scene for scene in SCENES if re.search(arguments.only, scene[0])]
     if not scenes:
@@ -37,7 +38,7 @@ def main() -> int:
     missed = 0
     for name, usual_size, scene in scenes:
         size = max(int(usual_size * arguments.scale), 1)
-        ours = scene(arguments.pipit, "reactors: 1\n", size)
+        ours = scene(arguments.pipit, f"reactors: {arguments.reactors}\n", size)
         try:
             theirs = f"{scene(rival, '', size).wait_ms:.1f}" if rival else ""
         except TimeoutError:

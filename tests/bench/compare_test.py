@@ -112,32 +112,36 @@ def storage_tables_are_written_alone():
 
 def unpinned_figures_are_written_alone() -> None:
     def without_them(pages: list[str]) -> list[str]:
-        return [re.sub(r"(?s)<!--bench:unpinned-->.*?<!--end-->", "", page) for page in pages]
+        return [re.sub(r"(?s)<!--bench:(unpinned|headline)-->.*?<!--end-->", "", page) for page in pages]
 
     with Tree() as tree:
-        before, title = tree.pages(), "CPU time of a message of 128 bytes"
+        before, title = tree.pages(), "million messages of 128 bytes"
         old_cells = tree.cells(title)
         tree.compare("--unpinned")
         equal(without_them(tree.pages()), without_them(before))
         cells = tree.cells(title)
         check(cells != old_cells and [cell[:1].isdigit() for cell in cells] == [True, True], cells)
+        performance, _, readme = tree.pages()
+        rows = re.findall(r"(?m)^\| \w.* \| \d.* \| \d.* \|$", readme.partition("<!--end-->")[0])
+        equal([row in performance for row in rows], [True] * 7)
+        check("round trip of a request" in readme and "shares all cores" in readme, readme)
 
 
 def site_figures_are_written_alone():
     def without_them(pages):
-        rows = r"TCP, 1%|`delay-tcp-1`|`site-ws|median latency .* at |.* mostly idle WebSockets"
+        rows = r"TCP, 1%|`delay-tcp-1`|`site-ws"
         return [re.sub(rf"(?m)(?s:<!--bench:site-->.*?<!--end-->)|^\| ({rows}).*\n", "", page) for page in pages]
 
     with Tree() as tree:
-        before = tree.pages()
+        before, light_load = tree.pages(), tree.cells("TCP, 1%")
         said = tree.compare("--site", "--save", tree.figures)
         check("FAILED" not in said, said)
         equal(without_them(tree.pages()), without_them(before))
         for name, deliveries in (("site-ws-rooms", 8000), ("site-wss-rooms-two", 8000), ("site-wss-all", 400)):
             equal({run["messages"] for [run] in tree.runs()[name].values()}, {deliveries})
-        performance, goals, readme = tree.pages()
-        equal(re.findall(r"median latency .* at (\S+) .* \| (.*) \| (.*) \|", readme), [tuple(tree.cells("TCP, 1%")[:3])])
-        equal((performance.count("| a delivery: "), goals.count("| `site-ws"), readme.count("a delivery among")), (3, 12, 1))
+        performance, goals, _ = tree.pages()
+        check(tree.cells("TCP, 1%") != light_load, light_load)
+        equal((performance.count("| a delivery: "), goals.count("| `site-ws")), (3, 12))
 
 
 def old_stores_are_measured():
