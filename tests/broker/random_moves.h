@@ -2,7 +2,9 @@
 #pragma once
 #include <cstddef>
 #include <cstdint>
+#include <cstdlib>
 #include <random>
+#include <string_view>
 
 #include "server/process/sharing/sharing_rule.h"
 
@@ -10,6 +12,12 @@ namespace pipit::test {
 
 class RandomMoves final : public SharingRule {
  public:
+  // True with PIPIT_RANDOM_MOVES=1 in the environment.
+  static bool is_wanted() {
+    const char* const value = std::getenv("PIPIT_RANDOM_MOVES");  // NOLINT(concurrency-mt-unsafe)
+    return value != nullptr && std::string_view(value) == "1";
+  }
+
   int64_t long_window_ns() const override { return 500'000; }
   int64_t stall_ns() const override { return 400'000; }
 

@@ -39,6 +39,7 @@ inline std::unique_ptr<Server> started(Options options) {
 // Threads of its own: nothing to do but to wait.
 struct ThreadsHost {
   explicit ThreadsHost(Options options) : server(started(std::move(options))) {}
+  explicit ThreadsHost(std::unique_ptr<Server> running) : server(std::move(running)) {}
   void run_a_little(Deadline) {}
 
   std::unique_ptr<Server> server;

@@ -11,7 +11,7 @@ if not only_threads
     'message_sender_test.cc', 'publish_tracer_test.cc', 'reserved_names_test.cc', 'served_subscriptions_test.cc', 'slow_consumer_test.cc',
     'error_cause_test.cc', 'ordered_reader_test.cc', 'pauses_test.cc', 'reactor_rules_test.cc', 'read_receipts_test.cc',
     'closed_connections_test.cc', 'short_turns_test.cc', 'system_time_zone_test.cc',
-    'lame_duck_pace_test.cc',
+    'lame_duck_pace_test.cc', 'sharing_rule_test.cc',
     'memory_owner_test.cc', 'message_run_test.cc', 'message_trace_test.cc', 'trace_request_test.cc', 'trace_test.cc',
     '../monitor/figures_test.cc')
   if get_option('jetstream')
@@ -69,9 +69,11 @@ test('embedded servers', embed_tests, suite: ['fast', 'quick', 'threads'], timeo
 
 # A program of its own, because it replaces fdatasync().
 if get_option('jetstream') and host_machine.system() == 'linux'
-  test('shutdown', executable('shutdown_test', 'shutdown_test.cc', 'lame_duck_test.cc', include_directories: build_root,
-      dependencies: [server, test_main, test_support, threads, libuv], override_options: light),
-    suite: ['fast', 'quick', 'threads'], timeout: 120)
+  shutdown_test = executable('shutdown_test', 'shutdown_test.cc', 'lame_duck_test.cc', include_directories: build_root,
+    dependencies: [server, test_main, test_support, threads, libuv], override_options: light)
+  foreach name, moves : {'shutdown': '0', 'shutdown, with random moves of reactors': '1'}
+    test(name, shutdown_test, env: {'PIPIT_RANDOM_MOVES': moves}, suite: ['fast', 'quick', 'threads'], timeout: 120)
+  endforeach
 endif
 
 # The client's tests twice more, over a socket: see any_server.h.
@@ -145,6 +147,10 @@ foreach name, kind : {
       protocol: 'tap', timeout: 120)
   endif
 endforeach
+if platform_variant == 'linux.cc' and get_option('jetstream')
+  test('shared thread', python, args: [files('sharing_test.py'), pipit], env: python_env, suite: ['process', 'threads'],
+    protocol: 'tap', timeout: 180)
+endif
 # It starts the broker some thousand times, which is too slow with a sanitizer.
 if tls_found and sodium.found() and not sanitized
   test('config positions', python, args: [files('config_positions_test.py'), pipit], env: python_env, suite: 'process',

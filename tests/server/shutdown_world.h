@@ -5,11 +5,16 @@
 #include <atomic>
 #include <chrono>
 #include <cstddef>
+#include <memory>
 #include <string>
 #include <string_view>
 #include <thread>
 #include <utility>
 
+#include "server/parts/built_parts.h"
+#include "server/process/sharing/shared_drive.h"
+#include "server/server_impl.h"
+#include "tests/broker/random_moves.h"
 #include "tests/server/embedded.h"
 #include "tests/support/temp_dir.h"
 
@@ -47,11 +52,19 @@ inline Options options_with_store(const TempDir& folder) {
   return options;
 }
 
+// With PIPIT_RANDOM_MOVES=1, it has the broker's Drive, whose reactors then move at random turns.
 struct ThreeReactors : ThreadsHost {
-  explicit ThreeReactors(Options options) : ThreadsHost(with_three(std::move(options))) {}
-  static Options with_three(Options options) {
+  explicit ThreeReactors(Options options) : ThreadsHost(start_three(std::move(options))) {}
+  static std::unique_ptr<Server> start_three(Options options) {
     options.reactors = 3;
-    return options;
+    if (!RandomMoves::is_wanted()) return started(std::move(options));
+    auto server = Server::Impl::create(
+        std::move(options), built_parts(), kHealthMinuteNs, 0, {}, [](ReactorLoops& loops) {
+          return make_shared_drive(loops, std::make_unique<RandomMoves>());
+        });
+    REQUIRE_MESSAGE(server.ok(), server.error().text);
+    REQUIRE(server.value()->start().ok());
+    return std::move(server).value();
   }
   static void run_a_little(Deadline) { std::this_thread::sleep_for(std::chrono::milliseconds(1)); }
 };

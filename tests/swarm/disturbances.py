@@ -62,6 +62,8 @@ class Disturbances:
         if "lame_duck" in node.interruptions:
             node.configure('lame_duck_grace_period: "100ms"')
         node.disk = Disk(settings.tools, node.store, self._fault if node.has_store else "none")
+        if choices.chance("random_moves"):
+            node.disk.env["PIPIT_RANDOM_MOVES"] = "1"
         node.disk.set_delay(self._sync_ms)
         node.disk.set_pauses(self._pause_ms)
         if self._fault in ("write_errors", "sync_errors"):

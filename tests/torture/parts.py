@@ -76,6 +76,7 @@ def parts(seed: int) -> dict[str, list[Run]]:
         **{f"retention-{part + 1}": [script("jetstream/api/retention_model_test.py", "--seed", seeds[part],
                                             "--seeds", scaled(334))] for part in range(3)},
         **memory_parts(),
+        "stops": [script("server/sharing_test.py", max(scaled(500), 2), broker="tests/broker/pipit")],
         "takeover": [script("jetstream/api/large_takeover_test.py", PATIENCE_S="900")],
         "mqtt": [script("mosquitto/generated_test.py", scaled(200)),
                  script("mqtt/crowd_test.py", "--full"),
