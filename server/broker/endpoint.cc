@@ -419,4 +419,6 @@ uint32_t Endpoint::copy_subscriptions(ConnectionSnapshot& s, uint32_t slot, size
   });
 }
 
+void Endpoint::note_request() { reactor_.note_request(); }
+
 }  // namespace pipit

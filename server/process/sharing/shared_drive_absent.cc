@@ -3,7 +3,8 @@
 namespace pipit {
 
 Result<std::unique_ptr<Drive>> make_shared_drive(ReactorLoops& /*loops*/,
-                                                 std::unique_ptr<SharingRule> /*rule*/) {
+                                                 std::unique_ptr<SharingRule> /*rule*/,
+                                                 bool /*may_spin*/) {
   return std::unique_ptr<Drive>();
 }
 
