@@ -36,9 +36,8 @@ Result<void> BackupApi::read_consumers(const SetupRef& stream,
       Stream* const there = shard.find(stream->name());
       if (there == nullptr) return;
       for (size_t i = at; i < std::min(at + kStatesAtOnce, all.size()); ++i)
-        if (auto state = there->consumers().state_of(all[i]->name()))
-          states.emplace_back(all[i], std::move(*state),
-                              there->consumers().lasts_through(all[i]->name()));
+        if (auto saved = there->consumers().state_of(all[i]->name()))
+          states.emplace_back(all[i], std::move(saved->encoded), saved->lasts_through);
     };
     PIPIT_TRY(homes_.run(homes_.of(stream->name()), read_states));
     for (const auto& [consumer, encoded, lasts_through] : states) {

@@ -484,7 +484,7 @@ Result<store::Ticket> Consumer::write_notes(Save what, bool is_awaited) {
       retention == Retention::workqueue || (retention == Retention::interest && is_refiltered_ &&
                                             !filter().is_narrowed() && feed_.lasts() == nullptr);
   auto kept = all ? notes.keep(*setup_, state_, notes_, stores_position ? proven_from_ : 0,
-                               jobs_ ? jobs_->encode() : std::string(), lasts_through())
+                               jobs_ ? jobs_->encode() : std::string(), feed_.lasts_through())
                   : notes.add(name(), notes_, changes, is_awaited, job_changes);
   if (!kept)
     noted_bytes_ = SIZE_MAX / 2;  // the next save writes the whole state

@@ -199,10 +199,11 @@ class Consumer final : private PullQueue::Wire {
 
   ConsumerReport report();
   ConsumerStats stats() const;
-  // Encodes DeliveryState::plain() for a backup.
-  std::string encoded_state() const;
-  // As in StoredConsumer.
-  uint64_t lasts_through() const { return feed_.lasts() != nullptr ? feed_.next_seq() - 1 : 0; }
+  struct SavedState {
+    std::string encoded;     // of DeliveryState::plain()
+    uint64_t lasts_through;  // as in StoredConsumer
+  };
+  SavedState saved_state() const;
   // Returns whether the consumer still needs the message.
   Interest::Need need(uint64_t seq, std::string_view subject) const;
   // The consumer needs no message below this sequence.

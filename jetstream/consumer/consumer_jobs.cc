@@ -106,8 +106,8 @@ bool Consumer::remembers_messages() const {
   return !state_.pending().empty() || state_.redelivered() > 0 || (jobs_ && !jobs_->is_empty());
 }
 
-std::string Consumer::encoded_state() const {
-  return jobs_ ? jobs_->plain_state().encode() : state_.encode();
+Consumer::SavedState Consumer::saved_state() const {
+  return {jobs_ ? jobs_->plain_state().encode() : state_.encode(), feed_.lasts_through()};
 }
 
 std::shared_ptr<const JobFigures> Consumer::job_figures() const {

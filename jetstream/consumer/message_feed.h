@@ -74,6 +74,8 @@ class MessageFeed {
   void refilter(std::shared_ptr<const ConsumerFilter> filter, uint64_t seq);
   // The undelivered initial messages of last_per_subject, which include front(). Null: there are none.
   const LastMessages* lasts() const { return lasts_.get(); }
+  // As in StoredConsumer.
+  uint64_t lasts_through() const { return lasts() != nullptr ? next_seq() - 1 : 0; }
   // Drops those that the stream has removed, or that a new filter excludes. False: that needs a search.
   bool update_lasts(const StreamSetup& stream);
 

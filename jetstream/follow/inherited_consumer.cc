@@ -67,9 +67,9 @@ Result<std::optional<InheritedConsumer::Found>> InheritedConsumer::find(
     return there != nullptr ? there->consumers().state_of(consumer->name()) : std::nullopt;
   });
   if (!read) return read.error();
-  const std::optional<std::string>& encoded = read.value();
+  const std::optional<Consumer::SavedState>& saved = read.value();
   DeliveryState state(consumer->rules().ack_policy, 1);
-  if (!encoded || !state.decode(*encoded)) return std::optional<Found>();
+  if (!saved || !state.decode(saved->encoded)) return std::optional<Found>();
   return std::optional(
       Found{state.pending().empty() ? state.delivered().stream + 1 : state.pending().begin()->first,
             consumer->created_ns() >= stream_.created_ns &&

@@ -493,15 +493,10 @@ void Consumers::look_for_gone() {
   want_gaps();
 }
 
-std::optional<std::string> Consumers::state_of(std::string_view name) {
+std::optional<Consumer::SavedState> Consumers::state_of(std::string_view name) {
   const Consumer* const one = find(name);
   if (one == nullptr) return {};
-  return one->encoded_state();
-}
-
-uint64_t Consumers::lasts_through(std::string_view name) const {
-  const Consumer* const one = find(name);
-  return one == nullptr ? 0 : one->lasts_through();
+  return one->saved_state();
 }
 
 std::optional<ConsumerReport> Consumers::report(std::string_view name) {

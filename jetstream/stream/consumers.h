@@ -95,10 +95,8 @@ class Consumers final : public Receiver, public Consumer::World {
   BacklogSweep& sweep();
   // True if any consumer tracks individual messages, so the stream has to call have_gone().
   bool remember_messages() const { return !remembering_.empty(); }
-  // Returns the consumer's encoded DeliveryState, or nothing if it does not exist.
-  std::optional<std::string> state_of(std::string_view name);
-  // As in StoredConsumer; 0 if the consumer does not exist.
-  uint64_t lasts_through(std::string_view name) const;
+  // Returns nothing if the consumer does not exist.
+  std::optional<Consumer::SavedState> state_of(std::string_view name);
   std::optional<ConsumerReport> report(std::string_view name);
   std::optional<ConsumerStats> stats(std::string_view name) const;
   // True if the deliver subject of a push consumer has a subscriber.

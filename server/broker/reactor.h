@@ -22,7 +22,6 @@
 #include <deque>
 #include <functional>
 #include <memory>
-#include <utility>
 #include <vector>
 
 #include "protocol/instant.h"
@@ -126,8 +125,6 @@ class Reactor {
   void skip_time_between_turns() { turn_began_ns_ = 0; }
   // By the clock, in this minute and the one before.
   uint64_t longest_turn_us() const;
-  // Whether a client got a request since the last call.
-  bool take_request_note() { return std::exchange(has_request_, false); }
   // When to be called again at the latest.
   int64_t next_deadline_ns() const;
 
@@ -156,7 +153,6 @@ class Reactor {
   // For Endpoint and Delivery.
   // Has work() of this endpoint called once, late in this turn or in the next one. Call it once for each work().
   void work_soon(Endpoint& worker) { due_workers_.push_back(&worker); }
-  void note_request() { has_request_ = true; }
   size_t slot_count() const { return slots_.size(); }
   Endpoint* at(uint32_t slot) { return slot < slots_.size() ? slots_[slot].get() : nullptr; }
   Endpoint* find(const Origin& origin) {
@@ -304,7 +300,6 @@ class Reactor {
   int64_t clock_offset_ns_;    // that its endpoints know of
   uint32_t generation_ = 0;
   bool asleep_ = true;  // and so not in the epoch, until the first turn
-  bool has_request_ = false;
   net::TimerHeap timers_;
   // These outlive the members below, whose destructors may look for an endpoint.
   std::vector<std::unique_ptr<Endpoint>> slots_;

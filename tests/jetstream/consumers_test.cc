@@ -493,7 +493,7 @@ TEST_CASE("what a consumer gave up on is forgotten once it has left the stream")
   };
   process->turns();
   wait();
-  CHECK(remembered(*process->consumers().state_of("c")) == 100);
+  CHECK(remembered(process->consumers().state_of("c")->encoded) == 100);
   const auto remove = [&](store::SequenceRange range) {
     REQUIRE(process->files->remove(process->setup->id, range, false).ok());
     process->publish("a", "x");
@@ -502,13 +502,13 @@ TEST_CASE("what a consumer gave up on is forgotten once it has left the stream")
     wait();
   };
   remove({1, 40});  // from the front, as most limits do
-  CHECK(remembered(*process->consumers().state_of("c")) == 60);
+  CHECK(remembered(process->consumers().state_of("c")->encoded) == 60);
   for (uint64_t seq = 50; seq <= 60; seq += 2) remove({seq, seq});  // from between others
-  CHECK(remembered(*process->consumers().state_of("c")) == 54);
+  CHECK(remembered(process->consumers().state_of("c")->encoded) == 54);
   REQUIRE(process->files->purge(process->setup->id, {}, 0, 0).ok());
   process->turns();
   process->consumers().purged(process->files->state(process->setup->id).value().first_seq);
-  CHECK(remembered(*process->consumers().state_of("c")) == 0);
+  CHECK(remembered(process->consumers().state_of("c")->encoded) == 0);
 }
 
 TEST_CASE("a stored list of messages that have left the stream shrinks when it is opened") {
@@ -541,7 +541,7 @@ TEST_CASE("a stored list of messages that have left the stream shrinks when it i
   process = std::make_unique<Process>(vfs, system);
   process->turns();
   CHECK(stored() == 3);
-  CHECK(remembered(*process->consumers().state_of("c")) == 2);
+  CHECK(remembered(process->consumers().state_of("c")->encoded) == 2);
 }
 
 TEST_CASE("large messages that nobody needs go from a cold disk, too") {

@@ -117,10 +117,10 @@ bool look_here(Reactor& here, const Account& account, const std::vector<std::str
   if (const auto state = setup.store->state_now(setup.id)) look.last_seq = state.value().last_seq;
   for (const std::string& name : names) {
     const js::ConsumerRef consumer = setup.consumers->find(name);
-    const auto encoded = stream->consumers().state_of(name);
-    if (consumer == nullptr || !encoded) continue;
+    const auto saved = stream->consumers().state_of(name);
+    if (consumer == nullptr || !saved) continue;
     js::DeliveryState delivery(consumer->rules().ack_policy, 1);
-    if (delivery.decode(*encoded)) look.queues.push_back(state_of(*consumer, delivery));
+    if (delivery.decode(saved->encoded)) look.queues.push_back(state_of(*consumer, delivery));
   }
   return true;
 }
