@@ -419,6 +419,4 @@ uint32_t Endpoint::copy_subscriptions(ConnectionSnapshot& s, uint32_t slot, size
   });
 }
 
-void Endpoint::note_request() { reactor_.note_request(); }
-
 }  // namespace pipit

@@ -13,6 +13,7 @@
 #include "server/process/platform/loop_set.h"
 #include "server/process/sharing/request_poll.h"
 #include "server/threads/reactor_thread.h"
+#include "server/threads/request_note.h"
 #include "transport/platform/error.h"
 #include "transport/platform/thread.h"
 #include "transport/start_thread.h"
@@ -243,7 +244,7 @@ void SharedDrive::turn(Lock& lock, size_t index) {
   }
   seats_[index].deadline_ms = timeout_ms < 0 ? kNoDeadline : now_ns_ / kNsPerMs + timeout_ms;
   if (timeout_ms == 0) readable_ |= self;
-  if (loop.reactor().take_request_note() && may_spin_) request_poll_.note_request();
+  if (RequestNote::take() && may_spin_) request_poll_.note_request();
   release(rule_->note_turn(index, now_ns_));
 }
 
