@@ -175,17 +175,25 @@ NAME = re.compile(r"\b(?:[A-Za-z]\w*_\w+|[A-Za-z]+[a-z][A-Z]\w*)\b")
 SOURCES = ("server", "jetstream", "protocol", "transport", "bench", "tests", "dev", "meson.build", "meson_options.txt")
 
 
+# UPGRADING names these with their successors.
+REMOVED_NAMES = set(NAME.findall("""
+    PIPIT_DONE PIPIT_AGAIN PIPIT_GIVE_UP PIPIT_WOULD_BLOCK PIPIT_DELIVER_BY_START_SEQUENCE PIPIT_DELIVER_BY_START_TIME
+    PIPIT_ACK_EXPLICIT PIPIT_ACK_ALL ack_all auto_unsubscribe explicit_ack new_only pipit_owned_msg pipit_sub_auto_unsubscribe
+    would_block"""))
+
+
 def names_exist():
     """Those in code font, somewhere in the sources or in what nats-server knows."""
     known = KEYS_OF_NATS_SERVER | OTHER_NAMES | {row[0].strip("`") for row in metrics()}
     for file in project_files(ROOT):
         if file.startswith(SOURCES) and "/corpus/" not in file and file not in ("tests/differences.md", *ALL_PAGES):
-            known |= set(NAME.findall((ROOT / file).read_text(errors="replace")))
+            known |= set(NAME.findall((ROOT / file).read_text(errors="replace"))) - REMOVED_NAMES
     lost = []
     for page in ALL_PAGES.values():
         named = {name for line in page.prose for span in CODE_SPAN.findall(line) for name in NAME.findall(span)
                  if not METRIC.fullmatch(name)}  # tables_test.py and operating_test.py compare those with a server's
-        lost += [f"{page.name}: {name}" for name in sorted(named - known)]
+        removed = REMOVED_NAMES if page.name == "docs/UPGRADING.md" else set()
+        lost += [f"{page.name}: {name}" for name in sorted(named - known - removed)]
     equal(lost, [])
 
 
