@@ -168,7 +168,8 @@ Result<ObjectStoreStatus> ObjectStore::status() const noexcept {
                                      [&](auto then) { return status(std::move(then)); });
 }
 Result<void> ObjectStore::status(OnResult<ObjectStoreStatus> on_status) const noexcept {
-  return state_->js.stream(state_->layout.stream, converting(status_of_store, std::move(on_status)));
+  return state_->js.stream(state_->layout.stream,
+                           converting(status_of_store, std::move(on_status)));
 }
 
 // -- Writing

@@ -392,7 +392,7 @@ void pass_on_window(Device& device, bool is_stopping) {
 }
 
 void pass_on_queue(MqttAccount& realm, Reactor& reactor, Session& session,
-                   std::function<void()> done, std::shared_ptr<LeftGroups> left) {
+                   std::function<void()> done, const std::shared_ptr<LeftGroups>& left) {
   const auto shares =
       std::make_shared<OrphanedShares>(realm, reactor, &session, std::move(done), left);
   if (left == nullptr && session.unfinished != nullptr)

@@ -42,6 +42,6 @@ void pass_on_window(Device& device, bool is_stopping = false);
 // With `left`, it takes only the messages of those groups, and the queue has to be rewound afterwards. QoS 1 messages that are
 // in flight to the client move to Unfinished::due, and those with QoS 2 stay in the queue.
 void pass_on_queue(MqttAccount& realm, Reactor& reactor, Session& session,
-                   std::function<void()> done, std::shared_ptr<LeftGroups> left = nullptr);
+                   std::function<void()> done, const std::shared_ptr<LeftGroups>& left = nullptr);
 
 }  // namespace pipit::mqtt

@@ -86,7 +86,7 @@ void Alarm::set(int64_t delay_ns) const {
 void Alarm::wait(int64_t timeout_ms) const {
   std::array<pollfd, 2> entries{{{descriptor_, POLLIN, 0}, {wake_.descriptor(), POLLIN, 0}}};
   poll(entries.data(), entries.size(), as_timeout(timeout_ms));
-  if (uint64_t times = 0; entries[0].revents != 0) (void)!read(descriptor_, &times, sizeof times);
+  if (uint64_t times = 0; entries[0].revents != 0) (void)!::read(descriptor_, &times, sizeof times);
   if (entries[1].revents != 0) wake_.clear();
 }
 
