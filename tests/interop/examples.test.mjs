@@ -10,6 +10,7 @@ import { webcrypto } from "node:crypto";
 import { writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { after, test } from "node:test";
+import { fileURLToPath } from "node:url";
 import { Broker } from "./broker.mjs";
 import { isBack } from "./buckets.mjs";
 import { Chromium } from "./chromium.mjs";
@@ -18,6 +19,8 @@ import { Line } from "./line.mjs";
 
 globalThis.crypto ??= webcrypto;
 const broker = await Broker.start({ reactors: Number(process.argv[2] ?? 1), jetstream: true });
+// A server of their own, so that pages also load while the broker is down.
+const site = await Broker.start({ webMore: `files: "${fileURLToPath(new URL("../../docs/examples", import.meta.url))}"` });
 const connection = await transport.connect({
   servers: broker.url, maxReconnectAttempts: -1, reconnectTimeWait: 20,
 });
@@ -26,6 +29,7 @@ after(async () => {
   await chromium.close();
   await connection.close();
   await broker.close();
+  await site.close();
 });
 
 let mailbox;  // Ben's page
@@ -36,7 +40,7 @@ const open = (url, options) => chromium.open(url, { ...options, first: `addEvent
 })` });
 
 function address(page, hash = "", server = broker.websocketUrl) {
-  const url = new URL(`../../docs/examples/${page}.html`, import.meta.url);
+  const url = new URL(`${page}.html`, site.websocketUrl.replace("ws:", "http:"));
   url.searchParams.set("server", server);
   url.hash = hash;
   return url.href;
