@@ -54,7 +54,7 @@ def test_an_address_is_no_sni():
 def test_a_query():
     for rest, target in (
         ("/nats?key=a/b", "/nats/leafnode?key=a/b"),
-        ("?key=a@b", "/leafnode?key=a@b"),
+        ("?key=a%40b", "/leafnode?key=a%40b"),
         ("/nats/#top", "/nats/leafnode"),
     ):
         equal(greeting("hub.test", rest)[1], f"GET {target}")

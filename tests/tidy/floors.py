@@ -57,7 +57,8 @@ FLOORS = (
     Floor(VOCABULARY + "cancellation.h", world=("atomic", "mutex")),
     Floor(VOCABULARY + "await.h", world=("atomic", "chrono", "mutex")),
     Floor(VOCABULARY + "feed.h", world=("atomic", "chrono", "mutex")),
-    Floor("protocol/", third_party=("sha2.h",), world=("chrono",)),  # for its calendar
+    Floor("protocol/", third_party=("sha2.h",)),
+    Floor("protocol/rfc3339.cc", ours=("protocol/",), world=("chrono",)),  # for the calendar
     Floor("transport/platform/", third_party=("uv.h",), system=True, world=("chrono",)),
     Floor("transport/", ours=("protocol/ascii.h", "protocol/base64.h", "transport/platform/"),
           third_party=("uv.h", "sha1.h", "wslay/", "zlib.h", "mbedtls/", "psa/", "openssl/"),
