@@ -33,14 +33,13 @@ struct LoginAnswerState {
 namespace {
 
 // The result may contain templates.
-const Permissions& default_permissions_in(std::string_view account, const Settings& settings) {
-  static const Permissions kUnrestricted;
+Permissions default_permissions_in(std::string_view account, const Settings& settings) {
   if (account.empty()) account = Accounts::kGlobal;
   const AccountOptions* const found = settings.options_of_account(account);
-  if (found != nullptr && found->default_permissions != kUnrestricted)
+  if (found != nullptr && found->default_permissions != Permissions())
     return found->default_permissions;
   return account == Accounts::kGlobal ? settings.options.authorization.default_permissions
-                                      : kUnrestricted;
+                                      : Permissions();
 }
 
 // Ends a login when a reload changes the default permissions that it has taken.
