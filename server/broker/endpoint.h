@@ -40,7 +40,6 @@
 #include "server/buffers/held_message.h"
 #include "server/router/sub_ref.h"
 #include "server/threads/mailbox.h"
-#include "server/threads/request_note.h"
 #include "transport/byte_stream.h"
 #include "transport/timer_heap.h"
 
@@ -236,8 +235,6 @@ class Endpoint : private Pauses::Reader {
   }
   void count_out(SubscriptionRecord& sub, std::string_view reply, size_t size) {
     rights_.expect_answer(reply, reactor_);
-    // The messages of consumers have reply subjects too, which begin with "$JS".
-    if (!reply.empty() && reply.front() != '$') RequestNote::set();
     stats_.count_out(size);
     if (++sub.delivered == sub.max) remove_subscription(sub);
   }

@@ -39,10 +39,6 @@ uint32_t usable_cpus() {
   return quota == 0 ? count : std::min(count, quota);
 }
 
-bool has_spare_cpu() {
-  return net::allowed_cpus() > 1 && quota_cpus(kControlGroupRoot, own_control_groups()) == 0;
-}
-
 uint32_t default_reactors(uint32_t cpus, uint64_t memory_limit, uint64_t open_files_limit) {
   // A reactor takes 5 to 7 descriptors, by the version of libuv. Clients and streams keep more than half of all.
   constexpr LimitSize kByOpenFiles{16};

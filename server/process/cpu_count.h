@@ -8,8 +8,6 @@ namespace pipit {
 
 // By affinity and by the quota of its control group; at least 1.
 uint32_t usable_cpus();
-// It may use several CPUs, and has no quota that a spinning thread would use up.
-bool has_spare_cpu();
 
 // One reactor for each CPU, as far as the limits of memory (bytes) and of open files allow; a limit of 0 is none.
 // At least 1, and at most Mailbox::kMaxReactors.

@@ -322,7 +322,7 @@ std::string with_limit(const Error& error) {
 }
 
 Result<std::unique_ptr<Drive>> make_drive(ReactorLoops& loops) {
-  return make_shared_drive(loops, make_sharing_rule(), has_spare_cpu());
+  return make_shared_drive(loops, make_sharing_rule());
 }
 
 // Runs until a signal ends it.

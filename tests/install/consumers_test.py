@@ -29,8 +29,8 @@ OF_EACH_THREAD = {"pipit::CallbackScope::depth_", "pipit::ReactorThread::Working
 OF_EACH_THREAD |= {"pipit::(anonymous namespace)::current_cancellation", "pipit::c::CallbackCode::current_"}
 # Whether this thread is destroying a callback, of whichever client.
 OF_EACH_THREAD |= {"pipit::(anonymous namespace)::current_destruction"}
-# The shared thread of the broker, and its note of a request. In the library, the first stays null, and nothing reads the second.
-OF_EACH_THREAD |= {"pipit::ReactorLoop::sharer_", "pipit::RequestNote::is_set_"}
+# Whether this is the shared thread of the broker. It stays null in the library.
+OF_EACH_THREAD |= {"pipit::ReactorLoop::sharer_"}
 # ReadMeter is a probe for tests that count reads. Its observer stays null in the library, so servers share nothing by it.
 OF_EACH_THREAD |= {"pipit::js::store::ReadMeter::is_background"}
 # What the system refuses to one thread concerns all servers of the process: each of them logs it.

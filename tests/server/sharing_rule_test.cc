@@ -3,8 +3,6 @@
 
 #include <doctest/doctest.h>
 
-#include "server/process/sharing/request_poll.h"
-
 namespace sharing_rule_test {
 
 using namespace pipit;
@@ -70,20 +68,6 @@ TEST_CASE("sharing: the lightest reactors return while they fit beside the share
   thread.rule.note_sleep(thread.now_ns);
   CHECK(thread.rule.review(only_reactor(3), worked_ns, thread.now_ns += kLongNs) ==
         only_reactor(3));
-}
-
-TEST_CASE("sharing: the thread polls only around requests, and seldom for a slow peer") {
-  RequestPoll poll;
-  CHECK_FALSE(poll.try_poll([] { return true; }));
-  int for_replies = 0, for_requests = 0;
-  for (int i = 0; i < 6400; ++i) {
-    poll.note_request();
-    for_replies += poll.try_poll([] { return true; }) ? 1 : 0;
-    for_requests += poll.try_poll([] { return false; }) ? 1 : 0;
-    CHECK_FALSE(poll.try_poll([] { return true; }));
-  }
-  CHECK(for_replies == 6400);
-  CHECK(for_requests < 110);
 }
 
 }  // namespace sharing_rule_test

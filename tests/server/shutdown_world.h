@@ -60,7 +60,7 @@ struct ThreeReactors : ThreadsHost {
     if (!RandomMoves::is_wanted()) return started(std::move(options));
     auto server = Server::Impl::create(
         std::move(options), built_parts(), kHealthMinuteNs, 0, {}, [](ReactorLoops& loops) {
-          return make_shared_drive(loops, std::make_unique<RandomMoves>(), true);
+          return make_shared_drive(loops, std::make_unique<RandomMoves>());
         });
     REQUIRE_MESSAGE(server.ok(), server.error().text);
     REQUIRE(server.value()->start().ok());

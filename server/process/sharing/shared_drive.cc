@@ -11,9 +11,7 @@
 #include <vector>
 
 #include "server/process/platform/loop_set.h"
-#include "server/process/sharing/request_poll.h"
 #include "server/threads/reactor_thread.h"
-#include "server/threads/request_note.h"
 #include "transport/platform/error.h"
 #include "transport/platform/thread.h"
 #include "transport/start_thread.h"
@@ -35,8 +33,8 @@ void for_each_reactor(ReactorSet reactors, const Visit& visit) {
 // holds mutex_ during a turn, but a turn may take it in wake(), under any other lock.
 class SharedDrive final : public ThreadedDrive, private ReactorLoop::Sharer {
  public:
-  SharedDrive(ReactorLoops& loops, std::unique_ptr<SharingRule> rule, bool may_spin)
-      : ThreadedDrive(loops), may_spin_(may_spin), rule_(std::move(rule)), seats_(loops.size()) {}
+  SharedDrive(ReactorLoops& loops, std::unique_ptr<SharingRule> rule)
+      : ThreadedDrive(loops), rule_(std::move(rule)), seats_(loops.size()) {}
 
   int error() const { return loop_set_.error() != 0 ? loop_set_.error() : alarm_.error(); }
   void run_on_threads(Chore chore) override;
@@ -57,7 +55,6 @@ class SharedDrive final : public ThreadedDrive, private ReactorLoop::Sharer {
   // The shared thread.
   void run_shared();
   void await_events(Lock& lock);
-  ReactorSet spin_or_sleep(int64_t timeout_ms);
   void turn(Lock& lock, size_t index);
   void set_alarm(int64_t delay_ns);
   // The own thread of a reactor.
@@ -77,9 +74,7 @@ class SharedDrive final : public ThreadedDrive, private ReactorLoop::Sharer {
 
   const LoopSet loop_set_;  // of shared_
   const Alarm alarm_;       // for the balancer
-  const bool may_spin_;
-  RequestPoll request_poll_;  // of the shared thread
-  std::mutex mutex_;          // guards the members below
+  std::mutex mutex_;        // guards the members below
   const std::unique_ptr<SharingRule> rule_;
   std::vector<Seat> seats_;
   ReactorSet shared_ = 0, alone_ = 0, ended_ = 0;
@@ -196,7 +191,7 @@ void SharedDrive::await_events(Lock& lock) {
     rule_->note_sleep(began_ns);
   }
   lock.unlock();
-  const ReactorSet ready = timeout_ms == 0 ? loop_set_.wait(0) : spin_or_sleep(timeout_ms);
+  const ReactorSet ready = loop_set_.wait(timeout_ms);
   lock.lock();
   looked_ns_ = now_ns_ = net::Loop::now_ns();
   if (timeout_ms != 0) {
@@ -208,19 +203,6 @@ void SharedDrive::await_events(Lock& lock) {
     for_each_reactor(shared_, [&](size_t index) {
       if (seats_[index].deadline_ms <= now_ms) readable_ |= only_reactor(index);
     });
-}
-
-// Without the lock.
-ReactorSet SharedDrive::spin_or_sleep(int64_t timeout_ms) {
-  ReactorSet ready = 0;
-  const bool has_spun = request_poll_.try_poll([&] {
-    const int64_t end_ns = net::Loop::now_ns() + RequestPoll::kLengthNs;
-    // A yield would give a busy machine's other programs this CPU for milliseconds.
-    while (ready == 0 && net::Loop::now_ns() < end_ns) ready = loop_set_.wait(0);
-    return ready != 0;
-  });
-  // The spin may have taken a wake(), so the caller has to look again before it sleeps.
-  return has_spun ? ready : loop_set_.wait(timeout_ms);
 }
 
 void SharedDrive::turn(Lock& lock, size_t index) {
@@ -244,7 +226,6 @@ void SharedDrive::turn(Lock& lock, size_t index) {
   }
   seats_[index].deadline_ms = timeout_ms < 0 ? kNoDeadline : now_ns_ / kNsPerMs + timeout_ms;
   if (timeout_ms == 0) readable_ |= self;
-  if (RequestNote::take() && may_spin_) request_poll_.note_request();
   release(rule_->note_turn(index, now_ns_));
 }
 
@@ -343,9 +324,9 @@ void SharedDrive::recall_light_reactors(int64_t now_ns) {
 }  // namespace
 
 Result<std::unique_ptr<Drive>> make_shared_drive(ReactorLoops& loops,
-                                                 std::unique_ptr<SharingRule> rule, bool may_spin) {
+                                                 std::unique_ptr<SharingRule> rule) {
   if (loops.size() < 2) return std::unique_ptr<Drive>();
-  auto drive = std::make_unique<SharedDrive>(loops, std::move(rule), may_spin);
+  auto drive = std::make_unique<SharedDrive>(loops, std::move(rule));
   if (const int error = drive->error(); error != 0)
     return Error{Errc::io, error, "make_shared_drive",
                  std::string("cannot create an event loop: ") + net::error_text(error)};

@@ -12,8 +12,8 @@
 
 namespace pipit {
 
-// Returns null if there is only one reactor, and on all systems but Linux. `may_spin`: see RequestPoll.
+// Returns null if there is only one reactor, and on all systems but Linux.
 Result<std::unique_ptr<Drive>> make_shared_drive(ReactorLoops& loops,
-                                                 std::unique_ptr<SharingRule> rule, bool may_spin);
+                                                 std::unique_ptr<SharingRule> rule);
 
 }  // namespace pipit

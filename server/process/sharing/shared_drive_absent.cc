@@ -3,8 +3,7 @@
 namespace pipit {
 
 Result<std::unique_ptr<Drive>> make_shared_drive(ReactorLoops& /*loops*/,
-                                                 std::unique_ptr<SharingRule> /*rule*/,
-                                                 bool /*may_spin*/) {
+                                                 std::unique_ptr<SharingRule> /*rule*/) {
   return std::unique_ptr<Drive>();
 }
 
