@@ -14,9 +14,10 @@ const lifetime = Number(process.env.TOKEN_SECONDS ?? 3600);
 
 // What must outlast a restart: the sessions, and for each private room its members and the key with which its host invites.
 const kFile = "logins.json";
-const stored = existsSync(kFile) ? JSON.parse(readFileSync(kFile, "utf8"))
-  : { sessions: [], privateRooms: [{ room: "garden", members: ["ann"], key: randomUUID() }] };
-const sessions = new Map(stored.sessions), { privateRooms } = stored;
+const stored = existsSync(kFile) ? JSON.parse(readFileSync(kFile, "utf8")) : { sessions: [], privateRooms: [] };
+const sessions = new Map(stored.sessions.filter(([, name]) => people.has(name))), { privateRooms } = stored;
+for (const [name, { hosts }] of people)
+  if (hosts && !privateRooms.some(({ room }) => room === hosts)) privateRooms.push({ room: hosts, members: [name], key: randomUUID() });
 
 function save() {
   writeFileSync(`${kFile}.new`, JSON.stringify({ sessions: [...sessions], privateRooms }), { mode: 0o600 });
