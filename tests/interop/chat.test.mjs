@@ -23,7 +23,7 @@ const kSite = "http://127.0.0.1:8080", kTokenSeconds = 6;
 const root = mkdtempSync(join(tmpdir(), "pipit-chat-")), folder = join(root, "docs/examples/chat");
 const here = (name) => fileURLToPath(new URL(name, import.meta.url));
 for (const part of ["docs/examples/chat", "server/package/page"])
-  cpSync(here(`../../${part}`), join(root, part), { recursive: true, filter: (path) => !/\/(node_modules|streams)$/.test(path) });
+  cpSync(here(`../../${part}`), join(root, part), { recursive: true, filter: (path) => !/\/(node_modules|streams|logins\.json)$/.test(path) });
 symlinkSync(here("node_modules"), join(folder, "node_modules"));
 const read = (name) => readFileSync(join(folder, name), "utf8");
 // Tokens expire without a leeway. A busy browser may need more than 2 s for its CONNECT.

@@ -10,7 +10,7 @@ import { withStoreLimit } from "./broker.mjs";
 export const here = (name) => fileURLToPath(new URL(name, import.meta.url));
 export const root = realpathSync(mkdtempSync(join(tmpdir(), "pipit-demo-"))), examples = join(root, "docs/examples");
 for (const part of ["docs/examples", "server/package/page"])
-  cpSync(here(`../../${part}`), join(root, part), { recursive: true, filter: (path) => !/\/(node_modules|streams)$/.test(path) });
+  cpSync(here(`../../${part}`), join(root, part), { recursive: true, filter: (path) => !/\/(node_modules|streams|logins\.json)$/.test(path) });
 symlinkSync(here("node_modules"), join(examples, "node_modules"));
 // On a busy machine a client may need more than 2 s for its CONNECT, and a back end that is refused ends the demo.
 for (const name of ["chat", "editor", "prices", "coffee"]) {
