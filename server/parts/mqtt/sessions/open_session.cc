@@ -93,7 +93,7 @@ void OpenSession::leave_groups(std::shared_ptr<LeftGroups> left,
   if (steps_.size() == 1) run_next();
 }
 
-void OpenSession::run_leave(std::shared_ptr<LeftGroups> left) {
+void OpenSession::run_leave(const std::shared_ptr<LeftGroups>& left) {
   QueueFilters seats;
   for (const SessionSubscription& sub : left->subscriptions) {
     session_->subscriptions.erase(sub);
@@ -101,8 +101,7 @@ void OpenSession::run_leave(std::shared_ptr<LeftGroups> left) {
   }
   collect(seats, {});
   pass_on_queue(
-      realm_, reactor_, *session_, [self = shared_from_this()] { self->run_next(); },
-      std::move(left));
+      realm_, reactor_, *session_, [self = shared_from_this()] { self->run_next(); }, left);
 }
 
 void OpenSession::drop(std::function<void()> done) {
@@ -115,7 +114,7 @@ void OpenSession::drop(std::function<void()> done) {
 void OpenSession::run_next() {
   saved_ = std::make_unique<Saved>();
   if (steps_.front().drops) return run_drop();
-  if (steps_.front().left != nullptr) return run_leave(std::move(steps_.front().left));
+  if (steps_.front().left != nullptr) return run_leave(std::exchange(steps_.front().left, nullptr));
   constexpr int kPatienceS = 10;
   run_save(kPatienceS);
 }

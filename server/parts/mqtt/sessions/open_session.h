@@ -75,7 +75,7 @@ class OpenSession : public std::enable_shared_from_this<OpenSession> {
   void drop_changes();
   void finish_step();
   void run_drop();
-  void run_leave(std::shared_ptr<LeftGroups> left);
+  void run_leave(const std::shared_ptr<LeftGroups>& left);
   void collect(const QueueFilters& removed, const QueueFilters& added);
   void write_last_state();
   void give_back();
