@@ -253,7 +253,7 @@ ApiOutcome Api::stream_purge(ApiCall& call) {
     const auto earlier = stream->store->state_now(stream->id);
     stream->note_edit();
     if (!all) stream->purges->begin(request.filter);
-    // On a full disk the log fails the first attempt, so the second one goes without it.
+    // On a full disk, writing the log makes the first attempt fail, so the retry does not write it.
     is_announced = !all && !call.state.has_retried && announce_purge(*stream, filter);
     const auto purged = stream->store->purge(stream->id, filter, request.seq, request.keep);
     stream->note_edit();  // the purge may include messages that were stored meanwhile

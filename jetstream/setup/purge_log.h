@@ -1,5 +1,5 @@
 // PurgeLog: the subjects that were purged from a stream, and how far. A stream does not remember the subjects of removed
-// messages, so only this tells a reader of history that a missing sequence may have been one of its own.
+// messages, so a history read needs this log to decide whether a missing sequence may have matched its subject.
 //
 // It keeps the latest filters. Older ones merge into one entry for unknown subjects. Thread-safe.
 #pragma once

@@ -368,7 +368,7 @@ Verdict Ingest::find_duplicate(const StreamSetup& setup, const Publish& publish)
 }
 
 // The store compares hashes, which a sender can make equal to another's, and earlier versions have stored ids without their
-// senders. So the stored message confirms who has sent it. It also reveals a copy whose id was stored under other settings.
+// senders. So this reads the stored message to compare the sender, and to ignore a sourced copy that kept its id.
 Result<uint64_t> Ingest::find_stored_id(const StreamSetup& setup, const Publish& publish,
                                         int64_t since_ns) {
   const bool ignores_copies = has_implied_window(setup.config);

@@ -211,7 +211,7 @@ void HistorySource::count_removals() {
   }
 }
 
-// Removals wake nobody, so the source polls while it has readers of latest values.
+// The store sends no notification for a removal, so the source polls while it has readers of latest values.
 void HistorySource::check_latest() {
   const auto self = shared_from_this();  // sending may end its last reader
   std::vector<std::shared_ptr<HistoryFeed>> feeds;

@@ -2,7 +2,7 @@
 //
 // Where a reader of history reads on in sequence order, this one gets passes. A pass sends the newest message of each subject that
 // has changed since the previous pass began; a full pass takes all subjects. If nothing has changed during a pass, the reader
-// becomes live. Two markers without a payload tell it which values to drop:
+// becomes live. The reader drops values according to two markers, which have no payload:
 //
 //   205 Full Pass    the next marker drops the subjects that were not sent in between
 //   204 Caught Up    drops the values before Pipit-First-Sequence; it ends a pass, and repeats while that number rises

@@ -146,7 +146,7 @@ class OrphanedShares : public std::enable_shared_from_this<OrphanedShares> {
                                                    : nullptr;
   }
 
-  // MQTT forbids a second receiver for such a message. A session that goes on repeats it from its queue.
+  // MQTT forbids passing a QoS 2 message to another member once it was sent. A surviving session resends it itself.
   bool has_begun_qos2(uint64_t seq) const {
     if (const InflightMessage* const flight = flight_of(seq)) return flight->qos == 2;
     const Unfinished* const rest = session_->unfinished.get();
