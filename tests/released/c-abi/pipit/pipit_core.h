@@ -295,6 +295,8 @@ PIPIT_API int pipit_options_on_status(pipit_options* options, pipit_on_status on
 PIPIT_API int pipit_options_on_credentials(pipit_options* options,
                                            pipit_on_credentials on_credentials, void* ctx,
                                            pipit_release release, pipit_error* err);
+PIPIT_API int pipit_login_accept_with_options(const pipit_answer* answer,
+                                              const pipit_options* options, pipit_error* err);
 PIPIT_API int pipit_client_open(pipit_server* server, const pipit_options* options,
                                 pipit_client** out, pipit_error* err);
 PIPIT_API int pipit_client_open_then(pipit_server* server, const pipit_options* options,
