@@ -2,7 +2,6 @@
 
 #include <cerrno>
 #include <cstdio>
-#include <filesystem>
 #include <memory>
 #include <system_error>
 #include <utility>
@@ -11,7 +10,6 @@
 #include "jetstream/archive/s2_stream.h"
 #include "jetstream/transfer/archived_state.h"
 #include "protocol/to_size.h"
-#include "server/files/file_path.h"
 #include "transport/platform/error.h"
 #include "transport/platform/file.h"
 
@@ -107,12 +105,12 @@ class BackupEntries {
 };
 
 Result<void> write_entries(BackupEntries& from, const std::string& path,
-                           std::filesystem::perms rights,
                            const std::function<void(BackedUpMessage&)>& change) {
+  // fopen() would follow the umask, and the leftover of an earlier run would keep its mode.
+  net::remove_file(path);
+  PIPIT_TRY(net::write_file(path, {}, 0600, net::Sync::no));
   OpenFile file;
   PIPIT_TRY(file.open(path, "wb"));
-  std::error_code ignored;  // some file systems have no permissions
-  std::filesystem::permissions(system_path(path), rights, ignored);
   js::archive::S2Writer compressed(file);
   js::archive::EntryWriter to(compressed);
   std::string state;
@@ -167,9 +165,7 @@ Result<void> BackupFile::rewrite(
   PIPIT_TRY(naming(path_, from.open(path_)));
   if (consumers) consumers(from.consumers);
   fresh_ = path_ + ".new";
-  std::error_code ignored;
-  const auto rights = std::filesystem::status(system_path(path_), ignored).permissions();
-  return naming(path_, write_entries(from, fresh_, rights, message));
+  return naming(path_, write_entries(from, fresh_, message));
 }
 
 Result<void> BackupFile::replace() {

@@ -127,6 +127,17 @@ def case_pipit_goes_on():
     move_to(sys.argv[1], "edge")
 
 
+def case_the_written_files_are_private():
+    with tempfile.TemporaryDirectory() as name:
+        live_at_pipit(Path(name))
+        written = [Path(name, each, "stream.arc.s2") for each in ("$MQTT_msgs", "$MQTT_qos2in", "$MQTT_sess")]
+        for path in *written, Path(f"{written[0]}.new"):
+            path.touch()
+            path.chmod(0o644)
+        equal(export(name).returncode, 0)
+        equal({oct(path.stat().st_mode & 0o777) for path in written}, {"0o600"})
+
+
 def case_what_is_no_backup():
     equal([export(*args).returncode for args in ((), ("a", "b", "c"), ("a", "x.y"))], [2, 2, 2])
     with tempfile.TemporaryDirectory() as name:
