@@ -4,6 +4,7 @@
 #include <vector>
 
 #include "protocol/json_writer.h"
+#include "server/accounts/abuse_address.h"
 #include "server/address/host_port.h"
 #include "transport/platform/address.h"
 #include "transport/platform/file.h"
@@ -13,14 +14,19 @@ namespace pipit {
 namespace {
 
 // A listener on every interface has one URL for each address.
-std::vector<std::string> urls(const char* scheme, const std::string& host, int port) {
+std::vector<std::string> urls(const OpenPort& listener) {
+  const auto& [list, scheme, host, port, family, is_protected] = listener;
   std::vector<std::string> out;
   if (host != "0.0.0.0" && host != "::" && !host.empty()) {
     out.push_back(scheme + join_host_port(host, port));
     return out;
   }
-  for (const net::OwnAddress& one : net::own_addresses())
-    out.push_back(scheme + join_host_port(net::ip_text(one.ip), port));
+  for (const net::OwnAddress& one : net::own_addresses()) {
+    const std::string text = net::ip_text(one.ip);
+    const AddressFamily other = one.ip.size() == 4 ? AddressFamily::ipv6 : AddressFamily::ipv4;
+    if (family != other && (!is_protected || is_loopback(text)))
+      out.push_back(scheme + join_host_port(text, port));
+  }
   if (out.empty()) out.push_back(scheme + join_host_port("127.0.0.1", port));
   return out;
 }
@@ -45,7 +51,7 @@ Result<std::string> write_ports_file(const std::string& folder, const std::strin
     w.key(list).begin_array();
     for (const OpenPort& one : ports)
       if (is_listed(one))
-        for (const std::string& url : urls(one.scheme, one.host, one.port)) w.value(url);
+        for (const std::string& url : urls(one)) w.value(url);
     w.end_array();
   }
   w.end_object();

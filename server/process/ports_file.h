@@ -4,6 +4,7 @@
 #include <string_view>
 #include <vector>
 
+#include "pipit/listener.h"
 #include "pipit/result.h"
 
 namespace pipit {
@@ -16,10 +17,12 @@ struct OpenPort {
   const char* scheme;     // of its URLs, such as "tls://"
   std::string host;
   int port;  // 0: off
+  AddressFamily family = AddressFamily::any;
+  bool is_protected = false;  // of all interfaces, it serves only loopback
 };
 
-// <folder>/<exe>_<pid>.ports as nats-server writes it: JSON, one URL for each interface address of
-// a listener. Written whole and renamed, so that whoever sees it sees all. Gives the path.
+// <folder>/<exe>_<pid>.ports as nats-server writes it: JSON, one URL for each address that a
+// listener serves. Written whole and renamed, so that whoever sees it sees all. Gives the path.
 Result<std::string> write_ports_file(const std::string& folder, const std::string& exe,
                                      const std::vector<OpenPort>& ports);
 

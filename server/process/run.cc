@@ -12,11 +12,14 @@
 #include <mutex>
 #include <optional>
 #include <string>
+#include <utility>
 #include <vector>
 
 #include "pipit/server.h"
 #include "pipit_config.h"
+#include "server/accounts/abuse_address.h"
 #include "server/accounts/password_hash.h"
+#include "server/accounts/way_in.h"
 #include "server/address/host_port.h"
 #include "server/broker/settings.h"
 #include "server/config/config_listeners.h"
@@ -193,25 +196,32 @@ void announce(const Server& server, const Options& shown, bool plain_passwords, 
 }
 
 // The usual port of each protocol comes first.
-std::vector<OpenPort> open_ports(const Server& server, const Options& shown) {
-  std::vector<OpenPort> ports{{"monitoring", shown.https_port != 0 ? "https://" : "http://",
-                               shown.monitor_host(), server.monitor_port()}};
-  using Kind = ListenerOptions::Protocol;
-  const auto add = [&ports](Kind kind, const TlsOptions& tls, const std::string& host, int port) {
-    const bool secure = tls.enabled();
-    if (kind == Kind::nats) ports.push_back({"nats", secure ? "tls://" : "nats://", host, port});
-    if (kind == Kind::leaf) ports.push_back({"leafnodes", "nats-leaf://", host, port});
-    if (kind == Kind::mqtt) ports.push_back({"mqtt", secure ? "mqtts://" : "mqtt://", host, port});
-    if (kind == Kind::websocket)
-      ports.push_back({"websocket", secure ? "wss://" : "ws://", host, port});
-  };
-  add(Kind::nats, shown.tls, shown.host, server.client_port());
-  add(Kind::leaf, shown.leafnodes.tls, shown.leafnodes.host, server.leafnode_port());
-  add(Kind::mqtt, shown.mqtt.tls, shown.mqtt.host, server.mqtt_port());
-  add(Kind::websocket, shown.websocket.tls, shown.websocket.host, server.websocket_port());
-  for (size_t i = 0; i < shown.listeners.size(); ++i) {
-    const ListenerOptions& one = shown.listeners[i];
-    add(one.protocol, one.tls, one.host, server.listener_port(i));
+// `options` must have the users, because a port with logins is not protected.
+std::vector<OpenPort> open_ports(const Server& server, const Options& options) {
+  std::vector<OpenPort> ports{{"monitoring", options.https_port != 0 ? "https://" : "http://",
+                               options.monitor_host(), server.monitor_port(), AddressFamily::any,
+                               options.monitor_host().empty()}};
+  using Names = std::pair<const char*, const char*>;
+  for (const WayIn way : open_listeners(options)) {
+    const bool secure = tls_of(options, way).enabled();
+    const int port = way.is_further_listener() ? server.listener_port(way.listener)
+                     : way == kNatsWebsocket   ? server.websocket_port()
+                     : way == kMqttTcp         ? server.mqtt_port()
+                     : way == kLeafTcp         ? server.leafnode_port()
+                                               : server.client_port();
+    const auto [list, scheme] =
+        way.transport == Transport::websocket ? Names("websocket", secure ? "wss://" : "ws://")
+        : way.protocol == Protocol::mqtt      ? Names("mqtt", secure ? "mqtts://" : "mqtt://")
+        : way.protocol == Protocol::leaf      ? Names("leafnodes", "nats-leaf://")
+                                              : Names("nats", secure ? "tls://" : "nats://");
+    const AddressFamily family = way.is_further_listener()
+                                     ? options.listeners[way.listener].address_family
+                                 : way == kMqttTcp ? options.mqtt.address_family
+                                                   : AddressFamily::any;
+    const bool is_protected = refuses_other_machines(options, way);
+    ports.push_back({list, scheme, host_and_port(options, way).first, port, family, is_protected});
+    if (is_protected && !options.host.empty() && !is_loopback(options.host))
+      ports.push_back({list, scheme, options.host, port});
   }
   return ports;
 }
@@ -411,8 +421,8 @@ int serve(Options options, ProcessOptions process, const Flags& flags,
   announce_clients(server, shown, say);
   std::string ports_path;
   if (!process.ports_file_dir.empty()) {
-    const auto written =
-        write_ports_file(process.ports_file_dir, program, open_ports(server, shown));
+    const auto written = write_ports_file(process.ports_file_dir, program,
+                                          open_ports(server, broker.settings()->options));
     if (written.ok())
       ports_path = written.value();
     else

@@ -22,13 +22,14 @@ from dataclasses import dataclass, field, replace
 from functools import partial
 from pathlib import Path
 from typing import NamedTuple
+from urllib.parse import urlsplit
 
 from tests.admission.certificates import client_tls, server_tls
 from tests.mosquitto.imported import Imported
 from tests.mqtt.device import Device
 from tests.support import own_network
 from tests.support.own_network import SERVER, SERVER_TOO, SERVER_V6, STRANGER, STRANGER_V6
-from tests.support.server_process import PATIENCE_S, Client, ServerProcess, WebSocket, check, equal, tap
+from tests.support.server_process import PATIENCE_S, Client, ServerProcess, WebSocket, check, equal, tap, wait_until
 
 HAS_IPV6 = own_network.enter()
 PIPIT, HOST = sys.argv[1:3]
@@ -373,6 +374,23 @@ def the_images_default_replaces_no_written_host():
         server.wait_log("Reloaded server configuration")
 
 
+def the_ports_file_lists_only_addresses_that_serve():
+    ports = "port: -1, http_port: -1, websocket { port: -1, no_tls: true }, mqtt { port: -1, address_family: ipv4 }"
+    far = {SERVER, SERVER_TOO, STRANGER}
+    for top, nats, monitoring, others in (
+        ("", set(), set(), set()),
+        (f"host: {SERVER}", {SERVER}, {SERVER}, {SERVER}),
+        ("host: 0.0.0.0", far, far, far),
+        (USERS % "", far, set(), far),
+    ):
+        with ServerProcess(PIPIT, f'{ports}, ports_file_dir: "@DIR@"\n{top}') as server:
+            wait_until((file := server.folder / f"pipit_{server.pid}.ports").exists)
+            hosts = {name: {urlsplit(url).hostname for url in urls} for name, urls in json.loads(file.read_text()).items()}
+            equal({name: each & far for name, each in hosts.items()},
+                  {"nats": nats, "monitoring": monitoring, "websocket": others, "mqtt": others})
+            check("127.0.0.1" in hosts["websocket"] and "::1" not in hosts["mqtt"], hosts)
+
+
 def mqtt_on_the_websocket_port_has_that_ports_user():
     row = Row("", {}, top=USERS % "", mqtt="no_auth_user: ann", websocket="no_auth_user: guest")
     with start(row) as server:
@@ -403,6 +421,7 @@ CASES = [(row.name, partial(check_row, row)) for row in TABLE] + [
         a_unix_socket_needs_no_login,
         an_adopted_socket_needs_no_login,
         the_images_default_replaces_no_written_host,
+        the_ports_file_lists_only_addresses_that_serve,
         mqtt_on_the_websocket_port_has_that_ports_user,
         a_converted_mosquitto_stays_as_reachable,
     )
