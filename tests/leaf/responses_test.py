@@ -14,11 +14,11 @@ EDGE = GENUINE_SPOKE.replace("app:app", "edge:edge")
 
 
 @contextlib.contextmanager
-def linked(responses, binary=PIPIT, publish='publish: ["events.>", "meet.>"]'):
+def linked(responses, binary=PIPIT, publish='publish: ["events.>", "meet.>"]', edge_config=""):
     """Yields the hub, the edge, a client of the hub, and a service of the edge."""
     with (
         pipit_hub(', ping_interval: "1s", ping_max: 100', users=f", {{ user: edge, password: edge, permissions {{ {publish}\n{responses} }} }}") as hub,
-        genuine_spoke(leaf_port(hub), "edge", binary=binary, config=EDGE) as edge,
+        genuine_spoke(leaf_port(hub), "edge", binary=binary, config=edge_config + EDGE) as edge,
     ):
         hub.wait_log(JOINED)
         edge.wait_log("Leafnode connection created")
@@ -101,6 +101,26 @@ def test_a_late_answer_is_dropped():
                 wait_until(lambda reply=reply: reply.decode() not in link_interest(edge))
             service.publish(reply, b"late")
             equal(until_the_event(office, service), [])
+
+
+def test_long_reply_subjects_do_not_fill_the_leaf_node():
+    padding = b".a" * 1900
+    with linked("allow_responses: true", edge_config="memory_limit: 64MB\n") as (_, _, office, service):
+        office.subscribe("events.end")
+        meet(office, service)
+        for number in range(3000):
+            office.publish("pump.status", reply=b"_INBOX.%d%s" % (number, padding))
+            service.next()
+        office.subscribe("own.>", 3)
+        office.publish("pump.status", reply=b"own.usual")
+        service.publish(service.next().reply, b"usual")
+        equal(until_the_event(office, service), [b"usual"])
+        # An answer makes room for another long one.
+        service.publish(b"_INBOX.0" + padding)
+        until_the_event(office, service)
+        office.publish("pump.status", reply=b"own" + padding)
+        service.publish(service.next().reply, b"long")
+        equal(until_the_event(office, service), [b"long"])
 
 
 def test_a_reload_withdraws_the_permission():

@@ -3,6 +3,7 @@
 // A hub announces only the interest that the user may publish to. So it also announces the reply subject of each request that it
 // sends, until the responses are used up. The leaf node then needs no record of requests, and may be any server.
 #pragma once
+#include <cstddef>
 #include <cstdint>
 #include <memory>
 #include <string>
@@ -29,8 +30,11 @@ class LinkResponses {
   std::string expire(int64_t now_ns);
 
  private:
+  void announce(std::string& lines, std::string_view reply, bool begins);
+
   const std::shared_ptr<const PermissionSet> rights_;
   ResponsePermissions requests_;
+  size_t long_replies_ = 0;  // in requests_
 };
 
 }  // namespace pipit
