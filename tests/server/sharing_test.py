@@ -19,12 +19,13 @@ from pathlib import Path
 from tests.support.jetstream_client import api
 from tests.support.nats_client import NatsClient
 from tests.support.seeds import choose_seed
-from tests.support.server_process import ServerProcess, check, equal, tap, wait_until
+from tests.support.server_process import ServerProcess, Skipped, attempts, check, equal, tap, wait_until
 
 PIPIT = sys.argv[1]
 STOPS = int(sys.argv[2]) if len(sys.argv) > 2 else 6
 REACTORS = 8
 SHARED_THREAD = "reactors"
+ON_CPU, WAITING_FOR_CPU = 0, 1  # columns of schedstat
 BURST = NatsClient.frame("flood", b"x") * 20_000
 
 
@@ -44,13 +45,13 @@ def one_client_each(server: ServerProcess) -> Iterator[list[NatsClient]]:
         yield clients
 
 
-def run_times(server: ServerProcess) -> dict[str, int]:
-    """Of the threads that can turn reactors, by name."""
+def run_times(server: ServerProcess, column: int = ON_CPU) -> dict[str, int]:
+    """In nanoseconds, of the threads that can turn reactors, by name."""
     times = {}
     for task in Path(f"/proc/{server.pid}/task").iterdir():
         with suppress(OSError):  # a worker has ended
             if (name := (task / "comm").read_text().strip()).startswith("reactor"):
-                times[name] = int((task / "schedstat").read_text().split()[0])
+                times[name] = int((task / "schedstat").read_text().split()[column])
     return times
 
 
@@ -58,23 +59,40 @@ def threads_since(server: ServerProcess, before: dict[str, int]) -> set[str]:
     return {name for name, time_ns in run_times(server).items() if time_ns != before.get(name)}
 
 
-def threads_of_a_chat(server: ServerProcess, clients: list[NatsClient]) -> set[str]:
-    """The threads that run while each client says something to all."""
-    before = run_times(server)
-    for number, speaker in enumerate(clients):
-        speaker.publish("room", str(number))
-        equal({client.next().data for client in clients}, {b"%d" % number})
-        time.sleep(0.002)  # keeps the load light
-    return threads_since(server, before)
+def await_threads(server: ServerProcess) -> None:
+    """Each thread names itself, perhaps long after the server is ready."""
+    wait_until(lambda: run_times(server).keys() == {SHARED_THREAD, *(f"reactor-{index}" for index in range(REACTORS))})
 
 
 def await_one_thread(server: ServerProcess, clients: list[NatsClient]) -> None:
-    """A busy machine can make a light load look heavy for a while."""
-    wait_until(lambda: threads_of_a_chat(server, clients) == {SHARED_THREAD})
+    """Until only the shared thread has run while each client in turn said something to all.
+
+    A wait for a CPU counts as load, so a busy machine may send reactors away. The count then begins again. The messages
+    become rarer meanwhile, so that those reactors can return. If the threads never get their CPUs promptly for the length
+    of several long windows, the load was never light, and the case proves nothing.
+    """
+    before, quiet = run_times(server), 0
+    waited_ns, delayed_at, was_light = 0, time.monotonic(), False
+    for number, _ in enumerate(attempts()):
+        clients[number % REACTORS].publish("room", str(number))
+        equal({client.next().data for client in clients}, {b"%d" % number})
+        if threads_since(server, before) <= {SHARED_THREAD}:
+            quiet += 1
+        else:
+            before, quiet = run_times(server), 0
+        if quiet == REACTORS:
+            return
+        earlier_ns, waited_ns = waited_ns, sum(run_times(server, WAITING_FOR_CPU).values())
+        if waited_ns - earlier_ns > 4_000_000:  # half of a short window
+            delayed_at = time.monotonic()
+        was_light |= time.monotonic() - delayed_at > 3
+    check(not was_light, "the reactors do not share one thread at light load")
+    raise Skipped("the machine is too busy for a light load")
 
 
 def the_load_decides() -> None:
     with start() as server, one_client_each(server) as clients, ThreadPoolExecutor() as pool:
+        await_threads(server)
         await_one_thread(server, clients)
         has_spread = threading.Event()
 
@@ -99,7 +117,7 @@ def the_load_decides() -> None:
 def random_moves_keep_the_order() -> None:
     """Each message is published only after its predecessor was seen, on another reactor."""
     with start(moves_at_random=True) as server, one_client_each(server) as clients:
-        wait_until(lambda: len(run_times(server)) == 1 + REACTORS)
+        await_threads(server)
         before, count = run_times(server), 500
         seen: list[list[bytes]] = [[] for _ in clients]
         for number in range(count):
