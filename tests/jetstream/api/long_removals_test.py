@@ -113,6 +113,20 @@ def requests_about_a_stream_wait_for_its_purge(binary, storage):
         equal(json.loads(client.answer(purge).data)["purged"], COUNT // 2)
 
 
+def the_log_of_purges_shows_no_unfinished_one(binary, storage):
+    """Its entry has no end, and a front-end server would keep it."""
+    wants_log = header_block([(b"Pipit-Purges", b"1")])
+    bodies = "", '{"deleted_details":true}', '{"subjects_filter":">"}'
+    infos = [("$JS.API.STREAM.INFO.S", body, wants_log) for body in bodies] * 10
+    with filled(binary, storage) as (server, client), NatsClient(server.port()) as other:
+        inboxes = send(other, *infos)
+        send(client, ("$JS.API.STREAM.PURGE.S", '{"filter":"s.0"}', b""))
+        client.flush()
+        inboxes += send(other, *infos)
+        logs = {json.loads(other.answer(inbox).data)["pipit_purges"] for inbox in inboxes}
+        equal(logs - {""}, {f"{COUNT} s.0\n"})
+
+
 def lower_limits_hold(binary, storage):
     with filled(binary, storage) as (_, client):
         api(client, "STREAM.UPDATE.S", storage=storage, max_msgs_per_subject=2000, **SETTINGS)
@@ -133,5 +147,6 @@ tap([(f"{case.__name__.replace('_', ' ')}: {storage}, {binary}", partial(case, b
          (a_stop_finishes_a_rollup, PIPIT, ("file",)),
          (a_stream_is_deleted_during_a_rollup, PIPIT, ("file", "memory")),
          (requests_about_a_stream_wait_for_its_purge, PIPIT, ("file", "memory")),
+         (the_log_of_purges_shows_no_unfinished_one, PIPIT, ("file", "memory")),
          (lower_limits_hold, BOTH, ("file", "memory")))
      for binary in servers for storage in storages])
