@@ -165,8 +165,12 @@ class HistoryRead::Work {
         range < batch_.messages.size() ? batch_.messages[range].seq - 1 : batch_.through;
     batch_.gaps[range] = HistoryGap::none;
     if (after >= last) return true;
-    if (after < purged_through_) {
-      auto all = snapshot_->has_all({after + 1, std::min(last, purged_through_)});
+    for (const store::SequenceRange purged :
+         {store::SequenceRange{after + 1, std::min(last, purged_through_)},
+          store::SequenceRange{std::max(after, query_.origin.equal_through) + 1,
+                               std::min(last, query_.origin.unknown_purges_through)}}) {
+      if (purged.first > purged.last) continue;
+      auto all = snapshot_->has_all(purged);
       if (!all) return all;
       if (!all.value()) {
         batch_.gaps[range] = HistoryGap::possible;

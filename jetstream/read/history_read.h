@@ -26,6 +26,11 @@ struct OriginRemovals {
   uint64_t known_through = UINT64_MAX;
   // May be null. It becomes true before the copy changes in a way that invalidates `known_through`.
   std::shared_ptr<const std::atomic<bool>> is_outdated = nullptr;
+  // The origin has purged unknown subjects up to this sequence.
+  uint64_t unknown_purges_through = 0;
+  // The copy has had the same messages as the origin up to this sequence. After it, the copy may have skipped purged messages, and
+  // still have older ones of their subject.
+  uint64_t equal_through = 0;
 };
 
 // The subjects whose 32-bit hash lies from `first` to `first + span`.

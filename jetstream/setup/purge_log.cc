@@ -107,6 +107,11 @@ uint64_t PurgeLog::purged_through(std::string_view pattern) const {
   return through;
 }
 
+uint64_t PurgeLog::unknown_through(std::string_view text) {
+  const PurgeEntry oldest = take_purge_entry(text);
+  return oldest.filter.empty() ? oldest.through : 0;
+}
+
 void save_purges(const StreamSetup& stream) {
   if (stream.internal == nullptr || stream.config.storage == StorageKind::memory) return;
   store::StreamSettings settings;

@@ -27,6 +27,8 @@ class PurgeLog {
   std::string text() const;
   // The highest sequence that a purge may have removed of `pattern`; 0: none. Unknown subjects count only if it has a wildcard.
   uint64_t purged_through(std::string_view pattern) const;
+  // The highest sequence that the purges of unknown subjects in a text() may have removed; 0: none.
+  static uint64_t unknown_through(std::string_view text);
 
  private:
   mutable std::mutex mutex_;  // guards the members below

@@ -326,6 +326,50 @@ def a_purge_during_an_outage(hub: str) -> None:
                 equal([take(page)[0] for page in pages], [Stored("new", 8, 1), *[Stored("new", 7, 3, "removed")] * 2])
 
 
+def purge_and_forget(site: Site, purged: str) -> None:
+    """Three later purges with long filters displace it from the hub's log."""
+    site.api("STREAM.PURGE.CHAT", filter=purged)
+    for number in range(3):
+        store(site.backend, subject := f"chat.{number:0>900}", "text")
+        site.api("STREAM.PURGE.CHAT", filter=subject)
+
+
+def a_forgotten_purge_and_a_lagging_copy(hub: str) -> None:
+    """The hub no longer knows the filter, and the copy still has the reader's previous message."""
+    with Site(BINARY, hub, streams={}, minute_s=60, hub_config=hub_with_rights()) as site:
+        site.create_stream("CHAT", subjects=["chat.*"], storage="memory")
+        for room in "ba":
+            store(site.backend, f"chat.{room}", "old")
+        front = small_front(site)
+        page = following(front, "AFTER.0")
+        equal(take(page), [Stored("old", 2, 0)])
+        front.line.cut()
+        front.await_line("down")
+        store(site.backend, "chat.a", "lost")
+        purge_and_forget(site, "chat.a")
+        store(site.backend, "chat.a", "new")
+        hold_back_copy(site)
+        front.line.heal()
+        equal(take(page), [Stored("new", 7, 2, "removed")])
+
+
+def a_forgotten_purge_of_messages_that_were_never_copied(hub: str) -> None:
+    """Once the copy equals the hub's stream, it reports the same gaps: none for a room that still has its older message."""
+    with Site(BINARY, hub, streams={}, minute_s=60) as site:
+        site.create_stream("CHAT", subjects=["chat.*"])
+        store(site.backend, "chat.b", "old")
+        front = site.front()
+        front.line.cut()
+        front.await_line("down")
+        store(site.backend, "chat.a", "lost")
+        purge_and_forget(site, "chat.a")
+        for room in "ab":
+            store(site.backend, f"chat.{room}", "new")
+        front.line.heal()
+        wait_until(lambda: take(following(front, "AFTER.1", "chat.b")) == [Stored("new", 7, 1)])
+        equal(take(following(front, "AFTER.1"))[0].gap, "removed")
+
+
 SCENES = (a_limit_of_the_stream, a_limit_of_each_room, a_busy_neighbour, a_lagging_copy, a_lagging_copy_with_rollups,
           a_scan_removes_the_middle_of_a_room, a_list_removes_a_whole_room, a_lagging_copy_of_last_values,
           a_load_waits_for_a_lagging_copy, a_busy_neighbour_of_a_wildcard, a_purge_of_copied_messages,
@@ -334,6 +378,14 @@ SCENES = (a_limit_of_the_stream, a_limit_of_each_room, a_busy_neighbour, a_laggi
 
 def test_a_pipit_hub() -> None:
     play(PIPIT, *SCENES, a_purge_during_an_outage)
+
+
+def test_a_forgotten_purge_of_a_copied_room() -> None:
+    a_forgotten_purge_and_a_lagging_copy(PIPIT)
+
+
+def test_a_forgotten_purge_after_the_copy_has_caught_up() -> None:
+    a_forgotten_purge_of_messages_that_were_never_copied(PIPIT)
 
 
 def test_a_genuine_hub() -> None:

@@ -31,6 +31,7 @@ struct OriginState {
   bool takes_queries = false;  // a SubjectQuery can decide a gap beyond known_through
   // As in js::OriginRemovals. A state with another pointer discards the answers to earlier queries.
   std::shared_ptr<const std::atomic<bool>> is_outdated = nullptr;
+  uint64_t unknown_purges_through = 0, equal_through = 0;  // as in js::OriginRemovals
 
   bool is_missing() const { return asked_ns != 0 && created_ns == 0; }
 };

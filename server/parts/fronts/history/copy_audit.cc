@@ -161,6 +161,7 @@ AuditSearch CopyAudit::next_for_doubts(const Facts& facts, const Figures& figure
     missing_ = 0;
     has_new_settings_ = false;
     is_equal_ = true;
+    equal_through_ = counts.last_seq;
     return conclude(figures);
   }
   const SequenceRange all{counts.first_seq, std::min(facts.copy.committed_seq, counts.last_seq)};

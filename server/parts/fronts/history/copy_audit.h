@@ -49,6 +49,8 @@ class CopyAudit {
   uint64_t missing() const { return missing_; }
   // True if the last call of next() has found no difference.
   bool is_equal() const { return is_equal_; }
+  // The origin's last sequence when is_equal() last became true.
+  uint64_t equal_through() const { return equal_through_; }
 
  private:
   static constexpr uint64_t kPatientTicks = 600;
@@ -79,7 +81,7 @@ class CopyAudit {
   std::optional<Figures> concluded_;                 // nothing is searched while they hold
   uint64_t last_seq_ = 0;                            // of the origin, in the last round
   uint64_t ticks_ = kPatientTicks, changes_ = 0;     // since the whole origin was searched
-  uint64_t missing_ = 0;
+  uint64_t missing_ = 0, equal_through_ = 0;
   bool may_hide_deletion_ = false, has_new_settings_ = false;
   bool trusts_signs_ = true, is_equal_ = false;
 };

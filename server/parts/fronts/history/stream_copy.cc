@@ -260,6 +260,8 @@ void StreamCopy::set_origin_state(const OriginInfo& origin, int64_t asked_ns, ui
              origin.counts.first_seq,
              known_through(origin, copied_seq)};
   origin_.is_outdated = is_outdated_;
+  if (origin.purges) origin_.unknown_purges_through = js::PurgeLog::unknown_through(*origin.purges);
+  origin_.equal_through = audit_.equal_through();
   if (deletion_) {
     if (asked_ns > deletion_->at_ns && origin.has_leader)
       deletion_->until_seq = std::min(deletion_->until_seq, origin_.newest_seq);
@@ -351,7 +353,11 @@ void StreamCopy::on_settled(const CopyState& copy) {
   round.resumed.reset();
   const CopyAudit::Search wanted = audit_.next(facts);
   if (wanted.kind != CopyAudit::Search::Kind::none) return search(wanted);
-  if (audit_.is_equal()) fills_ = 0;
+  if (audit_.is_equal()) {
+    fills_ = 0;
+    origin_.equal_through = audit_.equal_through();
+    origins_.set(front_.account(), name_, origin_);
+  }
   fill_gap();
 }
 
