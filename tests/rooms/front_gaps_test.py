@@ -353,14 +353,16 @@ def a_forgotten_purge_and_a_lagging_copy(hub: str) -> None:
         equal(take(page), [Stored("new", 7, 2, "removed")])
 
 
-def a_forgotten_purge_of_messages_that_were_never_copied(hub: str) -> None:
+def a_forgotten_purge_of_messages_that_were_never_copied(is_long_outage: bool) -> None:
     """Once the copy equals the hub's stream, it reports the same gaps: none for a room that still has its older message."""
-    with Site(BINARY, hub, streams={}, minute_s=60) as site:
+    with Site(BINARY, PIPIT, streams={}, minute_s=60) as site:
         site.create_stream("CHAT", subjects=["chat.*"])
         store(site.backend, "chat.b", "old")
         front = site.front()
         front.line.cut()
         front.await_line("down")
+        if is_long_outage:  # the front then compares the messages, and not only their counts
+            front.wait_log("asks for 'CHAT' again: the link is down")
         store(site.backend, "chat.a", "lost")
         purge_and_forget(site, "chat.a")
         for room in "ab":
@@ -385,7 +387,8 @@ def test_a_forgotten_purge_of_a_copied_room() -> None:
 
 
 def test_a_forgotten_purge_after_the_copy_has_caught_up() -> None:
-    a_forgotten_purge_of_messages_that_were_never_copied(PIPIT)
+    for is_long_outage in False, True:
+        a_forgotten_purge_of_messages_that_were_never_copied(is_long_outage)
 
 
 def test_a_genuine_hub() -> None:

@@ -119,7 +119,10 @@ AuditSearch CopyAudit::next(const Facts& facts) {
   if (sweep_.is_complete(counts)) {
     ticks_ = changes_ = 0;
     missing_ = sweep_.missing;
-    if (!facts.is_behind) may_hide_deletion_ = has_new_settings_ = false;
+    if (!facts.is_behind) {
+      may_hide_deletion_ = has_new_settings_ = false;
+      equal_through_ = counts.last_seq;
+    }
     return conclude(figures);
   }
   const bool has_searched = has_listed_ || sweep_.from != 0;

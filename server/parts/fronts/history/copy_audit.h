@@ -49,7 +49,7 @@ class CopyAudit {
   uint64_t missing() const { return missing_; }
   // True if the last call of next() has found no difference.
   bool is_equal() const { return is_equal_; }
-  // The origin's last sequence when is_equal() last became true.
+  // The origin's last sequence when the counts or a whole scan last showed that the copy has no other messages.
   uint64_t equal_through() const { return equal_through_; }
 
  private:

@@ -353,8 +353,8 @@ void StreamCopy::on_settled(const CopyState& copy) {
   round.resumed.reset();
   const CopyAudit::Search wanted = audit_.next(facts);
   if (wanted.kind != CopyAudit::Search::Kind::none) return search(wanted);
-  if (audit_.is_equal()) {
-    fills_ = 0;
+  if (audit_.is_equal()) fills_ = 0;
+  if (origin_.equal_through != audit_.equal_through()) {
     origin_.equal_through = audit_.equal_through();
     origins_.set(front_.account(), name_, origin_);
   }
