@@ -59,27 +59,37 @@ def send_and_forget(fleet, edge, count):
     let_the_hub_forget(fleet.hubs[0], fleet.office)
 
 
-def test_an_outage_of_one_clone():
+def check_an_outage_of_one_clone(hub, binary_of_image):
     """The other clone's messages on the same subject have higher sequences and later times."""
+    with Fleet(hub) as fleet:
+        add_forgetful_stream(fleet)
+        image = add_unnamed(fleet, "image", binary=binary_of_image)
+        report(image, 0, 1)
+        drain(image)
+        image.server.stop()
+        first, second = add_unnamed(fleet, "a", image), add_unnamed(fleet, "b", image)
+        report(first, 1, 1)
+        drain(first)
+        first.line.freeze()
+        report(first, 2, 20)
+        first.kill()
+        first.line.cut()
+        report(second, 22, 30)
+        drain(second)
+        first.start()
+        drain(first)
+        equal([sorted(numbers(fleet.office, "telemetry")), first.outbox()["repeated"]], [list(range(52)), 0])
+
+
+def test_an_outage_of_one_clone():
     for hub in beside_genuine(PIPIT, 9):
-        with Fleet(hub) as fleet:
-            add_forgetful_stream(fleet)
-            image = add_unnamed(fleet, "image")
-            report(image, 0, 1)
-            drain(image)
-            image.server.stop()
-            first, second = add_unnamed(fleet, "a", image), add_unnamed(fleet, "b", image)
-            report(first, 1, 1)
-            drain(first)
-            first.line.freeze()
-            report(first, 2, 20)
-            first.kill()
-            first.line.cut()
-            report(second, 22, 30)
-            drain(second)
-            first.start()
-            drain(first)
-            equal([sorted(numbers(fleet.office, "telemetry")), first.outbox()["repeated"]], [list(range(52)), 0])
+        check_an_outage_of_one_clone(hub, PIPIT)
+
+
+def test_drained_clones_of_the_previous_release():
+    if not os.environ.get("OLD_PIPIT"):
+        raise Skipped("OLD_PIPIT is not set")
+    check_an_outage_of_one_clone(PIPIT, os.environ["OLD_PIPIT"])
 
 
 def test_an_image_with_unsent_messages():

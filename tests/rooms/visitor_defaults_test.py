@@ -32,8 +32,9 @@ def provider(keys):
     return f'{{ issuer: "{ISSUER}", audience: chat, secret: "{SECRET}", {keys} }}'
 
 
-def running(block, more="", defaults=""):
-    logins = f"authorization {{ timeout: 60, users: [ {{ user: app, password: app }} ], {defaults}\nopenid {block} }}\n"
+def running(block, more="", defaults="", trust=False):
+    app = f"{{ user: app, password: app, trust_sender_header: {json.dumps(trust)} }}"
+    logins = f"authorization {{ timeout: 60, users: [ {app} ], {defaults}\nopenid {block} }}\n"
     return ServerProcess(PIPIT, PORTS + logins + more).ready()
 
 
@@ -89,6 +90,31 @@ def test_each_key_overrides_its_default():
         equal(abilities(server), CONFINED)
 
 
+def test_a_list_replaces_its_default():
+    for reply, has_inbox in ('"doors.*"', False), ('["doors.*", "_INBOX.>"]', True):
+        with running(provider(f"permissions {{ {RESTRICTED}, reply: {reply} }}")) as server:
+            equal(is_accepted(page(server, hs256_token()), "chat.a", reply="_INBOX.x"), has_inbox)
+    with running(provider(f"permissions {{ {RESTRICTED} }}, connection_types: [MQTT]")) as server:
+        Client(server.port(), auth_token=hs256_token()).expect("-ERR 'Authorization Violation'")
+
+
+def test_a_back_end_sets_the_sender_with_trust_or_without_sender_header():
+    for keys, trust, is_kept in ("", False, False), ("", True, True), ("sender_header: false", False, True):
+        with running(provider(f"permissions {{ {RESTRICTED} }}, {keys}"), trust=trust) as server, backend(server) as app:
+            app.subscribe("chat.a")
+            app.publish("chat.a", b"", FORGED)
+            equal((keys, trust, app.next().headers == FORGED), (keys, trust, is_kept))
+
+
+def test_only_a_user_who_is_no_visitor_has_durable_consumers():
+    for keys in "", "visitor: false":
+        with (running(provider(f"permissions {{ {RESTRICTED} }}, {keys}")) as server,
+              NatsClient(server.port(), auth_token=hs256_token()) as user):
+            request = json.dumps({"stream_name": "CHAT", "config": {"durable_name": "work"}})
+            answer = json.loads(user.request("$JS.API.CONSUMER.CREATE.CHAT.work", request).data)
+            equal((keys, "error" in answer), (keys, not keys))
+
+
 def test_default_permissions_count():
     with running(provider(""), defaults=f"default_permissions {{ {RESTRICTED} }}") as server:
         equal(abilities(server), CONFINED)
@@ -111,10 +137,12 @@ def test_a_reload_of_an_account_makes_visitors():
 
 
 def test_a_visitor_is_no_leaf_node():
-    with running(provider(f"permissions {{ {RESTRICTED} }}")) as server:
-        remote = f'url: "nats://token:{hs256_token()}@127.0.0.1:{leaf_port(server)}"'
-        with ServerProcess(PIPIT, f'listen: "127.0.0.1:-1", leafnodes {{ remotes [ {{ {remote} }} ] }}'):
-            server.wait_log("connection_types of its openid block lack LEAFNODE")
+    for keys, logged in (("", "connection_types of its openid block lack LEAFNODE"),
+                         ("visitor: false", "Leafnode connection created")):
+        with running(provider(f"permissions {{ {RESTRICTED} }}, {keys}")) as server:
+            remote = f'url: "nats://token:{hs256_token()}@127.0.0.1:{leaf_port(server)}"'
+            with ServerProcess(PIPIT, f'listen: "127.0.0.1:-1", leafnodes {{ remotes [ {{ {remote} }} ] }}'):
+                server.wait_log(logged)
 
 
 def test_replies_and_consumers_reach_only_readable_inboxes():

@@ -81,6 +81,7 @@ VALID = {
     ann("publish: [], allow_responses: true"): [False, False],
     ann("allow_responses: true, publish: []"): [False, False],
     ann('publish: ["{{user()}}", b]'): [False, True],
+    "authorization { users: [{ user: ann, password: x }], permissions { publish: a } }": [True, False],
     "accounts { A { users: [] }, B {} }": [True, True],
     "authorization { users: [] }, accounts { A { users: [{ user: ann, password: x }] } }": [True, True],
 }

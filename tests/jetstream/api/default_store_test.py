@@ -93,6 +93,8 @@ def unusable_state_folder(root):
     (root / "file").touch()
     check(f"cannot write to {root}/file/" in refusal(root, HOME=root / "file"))
     check("HOME is not set" in refusal(root, HOME=""))
+    with ServerProcess(PIPIT, CONFIG % "", ["-sd", str(root / "chosen")], env=environment(root, HOME="")) as server:
+        equal(server.ready().json("/jsz")["config"]["store_dir"], f"{root}/chosen/jetstream")
 
 
 def on_a_volume(root):
