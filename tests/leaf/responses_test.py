@@ -8,7 +8,7 @@ import signal
 
 from tests.leaf.joined import GENUINE_SPOKE, JOINED, PIPIT, cases, genuine_spoke, leaf_port, meet, pipit_hub
 from tests.support.nats_client import NatsClient
-from tests.support.server_process import check, equal, link_interest, tap, wait_until
+from tests.support.server_process import IS_SANITIZED, check, equal, link_interest, tap, wait_until
 
 EDGE = GENUINE_SPOKE.replace("app:app", "edge:edge")
 
@@ -105,7 +105,8 @@ def test_a_late_answer_is_dropped():
 
 def test_long_reply_subjects_do_not_fill_the_leaf_node():
     padding = b".a" * 1900
-    with linked("allow_responses: true", edge_config="memory_limit: 64MB\n") as (_, _, office, service):
+    limit = "2GB" if IS_SANITIZED else "64MB"  # a sanitizer's memory counts towards it
+    with linked("allow_responses: true", edge_config=f"memory_limit: {limit}\n") as (_, _, office, service):
         office.subscribe("events.end")
         meet(office, service)
         for number in range(3000):

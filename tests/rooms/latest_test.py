@@ -28,6 +28,7 @@ from tests.rooms.history_test import (
 from tests.support.jetstream_client import api
 from tests.support.nats_client import NatsClient, header_block
 from tests.support.server_process import (
+    IS_SANITIZED,
     PATIENCE_S,
     ServerProcess,
     Skipped,
@@ -199,6 +200,8 @@ def many_subjects_come_in_slices() -> None:
 
 def stalled_readers_leave_memory_for_others() -> None:
     """A list of all these subjects would take 3 MB for each reader."""
+    if IS_SANITIZED:
+        raise Skipped("this build has a sanitizer, whose memory counts towards the limit")
     names = [f"{number:0>2000}" for number in range(1500)]
     with started(OPEN + 'memory_limit: 64MB\nhttp: "127.0.0.1:-1"\n') as server, log_in(server) as boss:
         create(boss)
