@@ -15,7 +15,7 @@ import { WebSocket } from "ws";
 import { Broker } from "./broker.mjs";
 import { Certificates } from "./certificates.mjs";
 import { Chromium } from "./chromium.mjs";
-import { within } from "./deadline.mjs";
+import { eventually, within } from "./deadline.mjs";
 import { converse, reactors } from "./node_conversations.mjs";
 import { PageServer } from "./page_server.mjs";
 
@@ -126,7 +126,7 @@ test("libnats: on an event loop of its own it comes back after a restart, and cl
   if (!process.env.LIBNATS_CLIENT) return;
   const env = { ...process.env, NATS_CA: certificates.path("ca.pem"),
                 NATS_CERT: certificates.path("client.pem"), NATS_KEY: certificates.path("client.key") };
-  await withBroker({ tls: certificates.block() }, async (broker) => {
+  await withBroker({ tls: certificates.block(), http: true }, async (broker) => {
     const child = spawn(process.env.LIBNATS_CLIENT, [broker.url, "event_loop"], { env });
     try {
       let complaint = "";
@@ -134,6 +134,8 @@ test("libnats: on an event loop of its own it comes back after a restart, and cl
       const ended = new Promise((resolve) => child.once("close", resolve));
       const wish = await new Promise((resolve) => child.stdout.once("data", resolve));
       equal(String(wish), "restart\n");
+      // A SUB to a closed socket causes a reset, which the libuv adapter of libnats misses if it has unread data.
+      await eventually(async () => (await (await fetch(`${broker.monitorUrl}/connz?subs=1`)).text()).includes("c.loop"));
       await broker.restart();
       deepEqual([await ended, complaint], [0, ""]);
     } finally {
