@@ -11,7 +11,7 @@ import json
 from tests.leaf.cluster_test import Cluster
 from tests.leaf.external_test import JETSTREAM_HUB, add_stream, numbers, wait_messages
 from tests.leaf.joined import PIPIT, alone, await_links, cases, is_older, leaf_port
-from tests.leaf.outbox_test import OUTBOX, READY, backlog, cut, edge, edge_config, state, wait_empty
+from tests.leaf.outbox_test import OUTBOX, READY, backlog, cut, edge, edge_config, state, wait_drained, wait_empty
 from tests.support.jetstream_client import api
 from tests.support.line import Line
 from tests.support.nats_client import NatsClient, header_block
@@ -194,7 +194,7 @@ def test_a_stream_beyond_a_pipit_hub():
                 near.wait_log(READY)
                 here = NatsClient(near.port())
                 wire = send_backlog(near, here, line)
-                wait_empty(here)
+                wait_drained(here, COUNT)
                 equal([wire.ways(), numbers(there, "telemetry")], [[], ALL])
 
 
@@ -209,7 +209,7 @@ def test_the_limit_of_open_batches():
             there.publish("telemetry.x", b"-1", reply=b"answers.own.1.fail.1.0.$FI")
             equal([json.loads(there.next().data).get("seq") for _ in range(2)], [0, 1])
             wire = send_backlog(near, here, line)
-            wait_empty(here)
+            wait_drained(here, COUNT)
             equal([numbers(there, "telemetry"), state(near)["repeated"]], [[*ALL, -1, *ALL], 0])
             equal("chain" in wire.ways(), "binary" not in hub)
 
