@@ -18,11 +18,11 @@ struct OpenPort {
   std::string host;
   int port;  // 0: off
   AddressFamily family = AddressFamily::any;
-  bool is_protected = false;  // of all interfaces, it serves only loopback
+  bool is_protected = false;  // if `host` means all interfaces, the port serves only loopback
 };
 
-// <folder>/<exe>_<pid>.ports as nats-server writes it: JSON, one URL for each address that a
-// listener serves. Written whole and renamed, so that whoever sees it sees all. Gives the path.
+// Writes <folder>/<exe>_<pid>.ports in nats-server's JSON format, with one URL for each address that
+// a listener serves, and returns the path. The file appears by an atomic rename, so it is never partial.
 Result<std::string> write_ports_file(const std::string& folder, const std::string& exe,
                                      const std::vector<OpenPort>& ports);
 
