@@ -107,7 +107,8 @@ class BackupEntries {
 Result<void> write_entries(BackupEntries& from, const std::string& path,
                            const std::function<void(BackedUpMessage&)>& change) {
   // fopen() would follow the umask, and the leftover of an earlier run would keep its mode.
-  net::remove_file(path);
+  if (const int error = -net::remove_file(path); error != 0 && error != ENOENT)
+    return file_fault(error);
   PIPIT_TRY(net::write_file(path, {}, 0600, net::Sync::no));
   OpenFile file;
   PIPIT_TRY(file.open(path, "wb"));
