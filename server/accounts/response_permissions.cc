@@ -25,16 +25,18 @@ bool is_jetstream_request(std::string_view subject) {
 void ResponsePermissions::clear() {
   by_reply_.clear();
   requests_.clear();
+  bytes_ = 0;
 }
 
 void ResponsePermissions::forget(Requests::iterator request) {
+  bytes_ -= request->reply.size();
   by_reply_.erase(request->reply);
   requests_.erase(request);
 }
 
 void ResponsePermissions::drop_old(int64_t now_ns, std::vector<std::string>* dropped) {
-  while (!requests_.empty() &&
-         (requests_.front().until_ns < now_ns || requests_.size() >= kMaxRequests)) {
+  while (!requests_.empty() && (requests_.front().until_ns < now_ns ||
+                                requests_.size() >= kMaxRequests || bytes_ >= max_bytes_)) {
     if (dropped != nullptr) dropped->push_back(requests_.front().reply);
     forget(requests_.begin());
   }
@@ -52,6 +54,7 @@ void ResponsePermissions::add(std::string_view reply, const PermissionSet& right
   const int64_t expire = rights.responses_expire_ns();
   const int64_t until = expire < 0 || expire > INT64_MAX - now_ns ? INT64_MAX : now_ns + expire;
   requests_.push_back({std::string(reply), left, until});
+  bytes_ += reply.size();
   by_reply_.emplace(requests_.back().reply, std::prev(requests_.end()));
 }
 

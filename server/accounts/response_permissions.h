@@ -1,6 +1,7 @@
 // ResponsePermissions: the requests that were delivered to a client, and to which its user may therefore reply
 // (Permissions::max_responses). One thread.
 #pragma once
+#include <cstddef>
 #include <cstdint>
 #include <list>
 #include <string>
@@ -14,8 +15,13 @@ namespace pipit {
 
 class ResponsePermissions {
  public:
-  // The number of requests that are remembered. Beyond it, the oldest one may not be answered any more.
+  // The oldest request is forgotten to make room when there are kMaxRequests, or when their reply subjects add up to
+  // `max_bytes`. The requesters choose those subjects, so a count alone would not limit the memory.
   static constexpr size_t kMaxRequests = 65536;
+  static constexpr size_t kDefaultMaxBytes = size_t{16} << 20;
+
+  ResponsePermissions() = default;
+  explicit ResponsePermissions(size_t max_bytes) : max_bytes_(max_bytes) {}
 
   bool empty() const { return requests_.empty(); }
   void clear();
@@ -41,6 +47,8 @@ class ResponsePermissions {
 
   void forget(Requests::iterator request);
 
+  size_t max_bytes_ = kDefaultMaxBytes;
+  size_t bytes_ = 0;  // of the reply subjects in requests_
   Requests requests_;
   std::unordered_map<std::string_view, Requests::iterator>
       by_reply_;  // the keys point into requests_

@@ -113,15 +113,15 @@ def test_long_reply_subjects_do_not_fill_the_leaf_node():
             office.publish("pump.status", reply=b"_INBOX.%d%s" % (number, padding))
             service.next()
         office.subscribe("own.>", 3)
-        office.publish("pump.status", reply=b"own.usual")
-        service.publish(service.next().reply, b"usual")
-        equal(until_the_event(office, service), [b"usual"])
-        # An answer makes room for another long one.
-        service.publish(b"_INBOX.0" + padding)
-        until_the_event(office, service)
-        office.publish("pump.status", reply=b"own" + padding)
-        service.publish(service.next().reply, b"long")
-        equal(until_the_event(office, service), [b"long"])
+        for reply in (b"own.usual", b"own" + padding):
+            office.publish("pump.status", reply=reply)
+            service.publish(service.next().reply, b"answer")
+            equal(until_the_event(office, service), [b"answer"])
+        office.subscribe("_INBOX.>", 4)
+        office.flush()
+        service.publish(b"_INBOX.0" + padding, b"oldest")
+        service.publish(b"_INBOX.2999" + padding, b"newest")
+        equal(until_the_event(office, service), [b"newest"])
 
 
 def test_a_reload_withdraws_the_permission():

@@ -274,4 +274,20 @@ TEST_CASE("requests may be answered so often, so long, and not those that name J
   CHECK_FALSE(may("n.3", 400));
 }
 
+TEST_CASE("the oldest requests are forgotten when their reply subjects reach the byte limit") {
+  Permissions of;
+  of.max_responses = 1;
+  const PermissionSet rights(of);
+  ResponsePermissions requests(100);
+  const auto reply = [](char letter) { return std::string(40, letter); };
+  for (const char letter : {'a', 'b', 'c', 'd'}) requests.add(reply(letter), rights, 0);
+  CHECK_FALSE(requests.has(reply('a'), 0));
+  CHECK(requests.take(reply('c'), 0));
+  requests.add(reply('e'), rights, 0);  // in the room that the answer has left
+  CHECK(requests.has(reply('b'), 0));
+  requests.clear();
+  for (const char letter : {'f', 'g', 'h'}) requests.add(reply(letter), rights, 0);
+  CHECK(requests.has(reply('f'), 0));
+}
+
 }  // namespace permission_set_test

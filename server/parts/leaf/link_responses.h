@@ -30,11 +30,11 @@ class LinkResponses {
   std::string expire(int64_t now_ns);
 
  private:
-  void announce(std::string& lines, std::string_view reply, bool begins);
+  // Lower than a client's limit: the leaf node stores each subject as a subscription, at several times its size.
+  static constexpr size_t kMaxReplyBytes = size_t{4} << 20;
 
   const std::shared_ptr<const PermissionSet> rights_;
-  ResponsePermissions requests_;
-  size_t long_replies_ = 0;  // in requests_
+  ResponsePermissions requests_{kMaxReplyBytes};
 };
 
 }  // namespace pipit
