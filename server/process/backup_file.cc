@@ -104,11 +104,18 @@ class BackupEntries {
   std::string body_;
 };
 
+Result<void> naming(const std::string& path, Result<void> outcome) {
+  if (outcome) return outcome;
+  Error error = outcome.take_error();
+  error.text = path + ": " + error.text;
+  return error;
+}
+
 Result<void> write_entries(BackupEntries& from, const std::string& path,
                            const std::function<void(BackedUpMessage&)>& change) {
   // fopen() would follow the umask, and the leftover of an earlier run would keep its mode.
   if (const int error = -net::remove_file(path); error != 0 && error != ENOENT)
-    return file_fault(error);
+    return naming(path, file_fault(error));
   PIPIT_TRY(net::write_file(path, {}, 0600, net::Sync::no));
   OpenFile file;
   PIPIT_TRY(file.open(path, "wb"));
@@ -130,13 +137,6 @@ Result<void> write_entries(BackupEntries& from, const std::string& path,
   PIPIT_TRY(to.end());
   PIPIT_TRY(compressed.end());
   return file.sync();
-}
-
-Result<void> naming(const std::string& path, Result<void> outcome) {
-  if (outcome) return outcome;
-  Error error = outcome.take_error();
-  error.text = path + ": " + error.text;
-  return error;
 }
 
 }  // namespace

@@ -160,7 +160,7 @@ def case_what_is_no_backup():
             stream.write_bytes(whole)
             in_the_way = Path(f"{stream}.new")
             in_the_way.mkdir()
-            refused(stream)
+            refused(in_the_way)
             in_the_way.rmdir()
 
 
