@@ -1,7 +1,7 @@
 #!/usr/bin/env python3
 """After a power failure the store is a clean prefix of its log, and reports no damage. An operator can close a real loss.
 
-    clean_prefix_test.py PIPIT [CUTS]     $OLD_PIPIT: the binary of the previous release
+    clean_prefix_test.py PIPIT [CUTS]     $OLD_PIPIT: the binary of the previous release; $PIPIT_0_4: that of 0.4.0
 """
 import base64
 import contextlib
@@ -243,10 +243,10 @@ def await_figures(server: ServerProcess) -> None:
 
 
 @contextlib.contextmanager
-def upgradable() -> Iterator[tuple[PowerCutServer, Path, str]]:
-    """Gives a server of the previous release, the link to its program, and that program."""
-    if not (old := os.environ.get("OLD_PIPIT")):
-        raise Skipped("OLD_PIPIT is not set")
+def upgradable(release: str) -> Iterator[tuple[PowerCutServer, Path, str]]:
+    """Gives a server of the release that this variable names, the link to its program, and that program."""
+    if not (old := os.environ.get(release)):
+        raise Skipped(f"{release} is not set")
     with tempfile.TemporaryDirectory(prefix="pipit-test-") as folder:
         program = Path(folder, "pipit")
         install(program, old)
@@ -260,7 +260,7 @@ def install(program: Path, binary: str) -> None:
 
 
 def both_releases_open_what_the_other_left_after_a_cut() -> None:
-    with upgradable() as (server, program, old):
+    with upgradable("OLD_PIPIT") as (server, program, old):
         publisher = Publisher(server)
         for cut in range(2 * CUTS):
             publisher.publish_until_cut()
@@ -270,8 +270,9 @@ def both_releases_open_what_the_other_left_after_a_cut() -> None:
             check(cut % 2 or DAMAGE_FOUND not in server.read_log(), server.read_log())
 
 
-def a_false_report_of_the_previous_release_can_be_closed() -> None:
-    with upgradable() as (server, program, old):
+def a_false_report_of_an_old_release_can_be_closed() -> None:
+    """Releases before 0.7.0 reported a torn write as a loss."""
+    with upgradable("PIPIT_0_4") as (server, program, old):
         publisher = Publisher(server)
         for _ in range(MOST_CUTS):
             publisher.publish_until_cut()
@@ -295,7 +296,7 @@ def a_false_report_of_the_previous_release_can_be_closed() -> None:
 
 CASES = [synced_streams_continue_without_a_gap, an_async_stream_skips_sequences, a_timed_sync_skips_sequences,
          an_outbox_loses_nothing_when_its_hub_loses_power, an_operator_closes_a_loss,
-         both_releases_open_what_the_other_left_after_a_cut, a_false_report_of_the_previous_release_can_be_closed]
+         both_releases_open_what_the_other_left_after_a_cut, a_false_report_of_an_old_release_can_be_closed]
 
 if __name__ == "__main__":
     tap([(f"{case.__name__.replace('_', ' ')}, seed {SEED}", case) for case in CASES], at_once=4)
