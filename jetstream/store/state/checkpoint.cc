@@ -114,6 +114,12 @@ bool has_unique_segment_ids(const State& state) {
   return state.next_segment <= kMaxNextSegment;
 }
 
+// Indexes hold offsets of 32 bits, and compaction allocates memory in proportion to a segment's end.
+bool has_addressable_segments(const State& state) {
+  return std::ranges::all_of(state.segments,
+                             [](const auto& segment) { return segment->end <= UINT32_MAX; });
+}
+
 // Releases that cannot read blocks must refuse a store only while it has any.
 uint16_t version_of_state(std::string_view body) {
   uint16_t version = kFormatVersion;
@@ -288,7 +294,9 @@ Result<void> State::decode(std::string_view bytes) {
     const StreamId id = stream->id;
     if (!streams.emplace(id, std::move(stream)).second) return broken;
   }
-  if (!reader.at_end() || segments.empty() || !has_unique_segment_ids(*this)) return broken;
+  if (!reader.at_end() || segments.empty() || !has_unique_segment_ids(*this) ||
+      !has_addressable_segments(*this))
+    return broken;
   return {};
 }
 

@@ -129,5 +129,19 @@ TEST_CASE("a state is refused if a new segment could get an id that is in use") 
   CHECK_FALSE(is_accepted(~uint64_t{0}));  // the id after it would wrap around
 }
 
+TEST_CASE("a state is refused if a segment ends beyond the largest offset") {
+  const auto is_accepted = [](uint64_t end) {
+    State state(no_index);
+    state.roll(
+        std::shared_ptr<Segment>(new Segment{.id = 5, .format = {77, 123}, .capacity = 4096}),
+        nullptr);
+    state.next_segment = 6;
+    state.active().end = end;
+    return State(no_index).decode(state.encode(0)).ok();
+  };
+  CHECK(is_accepted(UINT32_MAX));
+  CHECK_FALSE(is_accepted(uint64_t{UINT32_MAX} + 1));
+}
+
 }  // namespace
 }  // namespace pipit::js::store::checkpoint_test
