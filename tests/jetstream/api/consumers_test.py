@@ -214,6 +214,13 @@ def difference(genuine, pipit):
     return out
 
 
+def changes_filters(step, info):
+    if "CONSUMER.CREATE" not in step.subject or info["name"] != step.consumer:
+        return False
+    wanted = json.loads(step.body)["config"]
+    return any(wanted.get(name) != info["config"].get(name) for name in ("filter_subject", "filter_subjects"))
+
+
 class Comparison:
     def __init__(self, pipit, reactors):
         self.genuine = Side(genuine_server(), None)
@@ -228,6 +235,7 @@ class Comparison:
         self.naked = set()
         self.pulled = set()  # consumers that were asked for messages
         self.resets = {}  # consumer -> how many deliveries there were before the latest one
+        self.refiltered = set()  # consumers that got other filters while messages were unacknowledged
 
     def close(self):
         self.genuine.close()
@@ -242,6 +250,7 @@ class Comparison:
         self.naked.clear()
         self.resets.clear()
         self.pulled.clear()
+        self.refiltered.clear()
         story = []
         for number in range(STEPS):
             infos = self.genuine.all_info()
@@ -253,13 +262,15 @@ class Comparison:
                 self._note_nak(step)
             if step.pull:
                 self.pulled.add(step.consumer)
+            if any(info["num_ack_pending"] and changes_filters(step, info) for info in infos):
+                self.refiltered.add(step.consumer)
             self.steps += 1
             story.append(f"{number}: {step}")
             answers = [self._answer(step, side.play(step)) for side in (self.genuine, self.pipit)]
             if answers[0] != answers[1]:
                 return story, [f"nats-server: {answers[0]}", f"pipit:       {answers[1]}"]
             if found := self._compare(step, schedule.loses):
-                return None if self._is_lost(answers[0], step, infos) else (story, found)
+                return None if self._is_lost(answers[0], step, infos) or self._awaits_deleted() else (story, found)
         return None
 
     def _is_undecided(self, step, infos):
@@ -272,11 +283,10 @@ class Comparison:
             return False
         if "CONSUMER.CREATE" not in step.subject:
             return bool(step.pull and info.get("paused") and info["num_waiting"] and b"no_wait" in step.body)
-        config = json.loads(step.body)["config"]
         has_filters = info["config"].get("filter_subject") or info["config"].get("filter_subjects")
         if not has_filters or not (step.consumer in self.pulled or "deliver_subject" in info["config"]):
             return False
-        return any(config.get(name) != info["config"].get(name) for name in ("filter_subject", "filter_subjects"))
+        return changes_filters(step, info)
 
     def _is_ahead(self, step):
         """Does it reset a consumer to behind the end of the stream? What comes up to there has nobody who wants it, and
@@ -327,6 +337,14 @@ class Comparison:
         floors = [[info["ack_floor"]["consumer_seq"] for info in infos if info["name"] == step.consumer]
                   for infos in (before, self.genuine.all_info())]
         return floors[0] == floors[1] != [0]
+
+    def _awaits_deleted(self):
+        """True if only nats-server still awaits an acknowledgement after a change of filters. It reports a deletion only to
+        the consumers whose current filters match, so the two cannot be compared from then on.
+        """
+        genuine, pipit = ({info["name"]: info["num_ack_pending"] for info in side.all_info()}
+                          for side in (self.genuine, self.pipit))
+        return any(genuine[name] > pipit[name] for name in self.refiltered & genuine.keys() & pipit.keys())
 
     def _answer(self, step, text):
         # The reply subject says how many are left, as in line(), and nobody listens to it any more.
