@@ -267,13 +267,22 @@ Result<void> write_index_file(File& file, uint64_t key, uint64_t data_end,
   PIPIT_TRY(file.truncate(0));
   if (has_earlier_index) PIPIT_TRY(file.sync());
   Result<void> written;
-  uint64_t offset = 0;
+  std::string first_block;
+  uint64_t offset = kIndexBlock;
   PIPIT_TRY(
       IndexPacker(std::move(parts), tables).write(key, data_end, [&](std::string_view blocks) {
-        if (written) written = write_all(file, bytes_of(blocks), offset);
+        if (first_block.empty()) {
+          first_block = blocks.substr(0, kIndexBlock);
+          blocks.remove_prefix(first_block.size());
+        }
+        if (written && !blocks.empty()) written = write_all(file, bytes_of(blocks), offset);
         offset += blocks.size();
       }));
-  return written;
+  if (!written) return written;
+  // The first block makes the file valid, so it follows the others. A reader that met a missing block later could not
+  // continue in the rebuilt index, which has other rows if a message was erased.
+  if (offset > kIndexBlock) PIPIT_TRY(file.sync());
+  return write_all(file, bytes_of(first_block), 0);
 }
 
 Result<void> write_index_file(File& file, uint64_t key, uint64_t data_end,

@@ -30,6 +30,7 @@ StoredRow stored_row(const IndexPart& part, SubjectRow row, uint32_t before,
                      const IndexEntry& newest);
 
 // Replaces the contents of `file`. `parts` is sorted by stream, and has the counts, `texts_size` and the prefix.
+// After a failure or a power cut, the new index is either whole or has no valid first block.
 Result<void> write_index_file(File& file, uint64_t key, uint64_t data_end,
                               std::vector<IndexPart> parts, const IndexTables& tables);
 

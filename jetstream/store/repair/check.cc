@@ -246,8 +246,8 @@ class Checker {
     return {};
   }
 
-  // For an unusable index file: true if an interrupted write explains its contents. Most indexes are never synced, so a crash or
-  // a full disk can leave any of their bytes missing or zero.
+  // For an unusable index file: true if an interrupted write explains its contents. A crash or a full disk
+  // can leave any of its bytes missing or zero.
   Result<bool> is_unfinished_index(const Segment& segment, const std::string& name) {
     if (segment.poisoned) return false;  // its index was synced
     if (!names_.contains(name)) return true;

@@ -311,6 +311,27 @@ TEST_CASE_FIXTURE(Fixture, "an index that could be written again is read from it
   CHECK(made == 3);  // where it cannot be written it is
 }
 
+TEST_CASE("a power cut leaves an index whole, or without a valid first block") {
+  const LiveIndex index = random_index(5, 2000, 300);
+  const std::string good = encode_index(99, 1000, {{4, &index}});
+  REQUIRE(good.size() > 2 * kIndexBlock);
+  int whole = 0;
+  for (uint64_t seed = 0; seed < 200; ++seed) {
+    INFO(seed);
+    sim::SimVfs vfs(seed);
+    const auto file = vfs.open("index", Vfs::Mode::create).value();
+    REQUIRE(vfs.sync_names().ok());
+    vfs.strike(vfs.calls() + seed % 10, sim::SimVfs::Fault::off);
+    (void)write_index_file(*file, 99, 1000, {{4, &index}}).ok();
+    vfs.power_cut();
+    const std::string& found = vfs.bytes("index");
+    if (found.compare(0, kIndexBlock, good, 0, kIndexBlock) != 0) continue;
+    CHECK((found == good));
+    ++whole;
+  }
+  CHECK(whole > 0);
+}
+
 TEST_CASE_FIXTURE(Fixture, "a damaged index file is an error, never another answer") {
   LiveIndex index = random_index(5, 400, 30);
   const std::string good = encode_index(99, 1000, {{4, &index}});
