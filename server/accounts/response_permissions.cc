@@ -1,7 +1,6 @@
 #include "server/accounts/response_permissions.h"
 
 #include <algorithm>
-#include <iterator>
 
 #include "pipit/result.h"
 
@@ -24,22 +23,27 @@ bool is_jetstream_request(std::string_view subject) {
 
 void ResponsePermissions::clear() {
   by_reply_.clear();
+  long_.clear();
   requests_.clear();
   bytes_ = 0;
 }
 
 void ResponsePermissions::forget(Requests::iterator request) {
   bytes_ -= request->reply.size();
+  if (is_long(request->reply)) long_.erase(request->among_long);
   by_reply_.erase(request->reply);
   requests_.erase(request);
 }
 
 void ResponsePermissions::drop_old(int64_t now_ns, std::vector<std::string>* dropped) {
-  while (!requests_.empty() && (requests_.front().until_ns < now_ns ||
-                                requests_.size() >= kMaxRequests || bytes_ >= max_bytes_)) {
-    if (dropped != nullptr) dropped->push_back(requests_.front().reply);
-    forget(requests_.begin());
-  }
+  const auto drop = [&](Requests::iterator request) {
+    if (dropped != nullptr) dropped->push_back(request->reply);
+    forget(request);
+  };
+  while (!requests_.empty() &&
+         (requests_.front().until_ns < now_ns || requests_.size() >= kMaxRequests))
+    drop(requests_.begin());
+  while (bytes_ >= max_bytes_ && !long_.empty()) drop(long_.begin()->second);
 }
 
 void ResponsePermissions::add(std::string_view reply, const PermissionSet& rights, int64_t now_ns) {
@@ -53,9 +57,10 @@ void ResponsePermissions::add(std::string_view reply, const PermissionSet& right
   }
   const int64_t expire = rights.responses_expire_ns();
   const int64_t until = expire < 0 || expire > INT64_MAX - now_ns ? INT64_MAX : now_ns + expire;
-  requests_.push_back({std::string(reply), left, until});
+  const auto request = requests_.insert(requests_.end(), {std::string(reply), left, until, {}});
   bytes_ += reply.size();
-  by_reply_.emplace(requests_.back().reply, std::prev(requests_.end()));
+  if (is_long(reply)) request->among_long = long_.emplace(reply.size(), request);
+  by_reply_.emplace(request->reply, request);
 }
 
 bool ResponsePermissions::has(std::string_view subject, int64_t now_ns) const {

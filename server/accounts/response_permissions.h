@@ -3,7 +3,9 @@
 #pragma once
 #include <cstddef>
 #include <cstdint>
+#include <functional>
 #include <list>
+#include <map>
 #include <string>
 #include <string_view>
 #include <unordered_map>
@@ -15,8 +17,8 @@ namespace pipit {
 
 class ResponsePermissions {
  public:
-  // The oldest request is forgotten to make room when there are kMaxRequests, or when their reply subjects add up to
-  // `max_bytes`. The requesters choose those subjects, so a count alone would not limit the memory.
+  // The oldest request is forgotten to make room when there are kMaxRequests. The requesters choose the reply subjects,
+  // so these are limited to `max_bytes` too. At that limit the longest is forgotten, which spares ordinary requests.
   static constexpr size_t kMaxRequests = 65536;
   static constexpr size_t kDefaultMaxBytes = size_t{16} << 20;
 
@@ -38,18 +40,24 @@ class ResponsePermissions {
   bool take(std::string_view subject, int64_t now_ns);
 
  private:
+  struct Request;
+  using Requests = std::list<Request>;  // the oldest first
+  using ByLength = std::multimap<size_t, Requests::iterator, std::greater<>>;
   struct Request {
     std::string reply;
     int64_t left;  // replies that are still allowed; negative: no limit
     int64_t until_ns;
+    ByLength::iterator among_long;  // only if is_long()
   };
-  using Requests = std::list<Request>;  // the oldest first
 
+  // The byte limit cannot be reached without such a subject, so the others need no order by length.
+  bool is_long(std::string_view reply) const { return reply.size() > max_bytes_ / kMaxRequests; }
   void forget(Requests::iterator request);
 
   size_t max_bytes_ = kDefaultMaxBytes;
   size_t bytes_ = 0;  // of the reply subjects in requests_
   Requests requests_;
+  ByLength long_;
   std::unordered_map<std::string_view, Requests::iterator>
       by_reply_;  // the keys point into requests_
 };

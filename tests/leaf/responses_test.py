@@ -109,8 +109,10 @@ def test_long_reply_subjects_do_not_fill_the_leaf_node():
     with linked("allow_responses: true", edge_config=f"memory_limit: {limit}\n") as (_, _, office, service):
         office.subscribe("events.end")
         meet(office, service)
+        office.publish("pump.status", reply=b"_INBOX.earlier")
+        service.next()
         for number in range(3000):
-            office.publish("pump.status", reply=b"_INBOX.%d%s" % (number, padding))
+            office.publish("pump.status", reply=b"_INBOX.%04d%s" % (number, padding))
             service.next()
         office.subscribe("own.>", 3)
         for reply in (b"own.usual", b"own" + padding):
@@ -119,9 +121,10 @@ def test_long_reply_subjects_do_not_fill_the_leaf_node():
             equal(until_the_event(office, service), [b"answer"])
         office.subscribe("_INBOX.>", 4)
         office.flush()
-        service.publish(b"_INBOX.0" + padding, b"oldest")
+        service.publish(b"_INBOX.0000" + padding, b"oldest")
+        service.publish(b"_INBOX.earlier", b"ordinary")
         service.publish(b"_INBOX.2999" + padding, b"newest")
-        equal(until_the_event(office, service), [b"newest"])
+        equal(until_the_event(office, service), [b"ordinary", b"newest"])
 
 
 def test_a_reload_withdraws_the_permission():

@@ -274,13 +274,15 @@ TEST_CASE("requests may be answered so often, so long, and not those that name J
   CHECK_FALSE(may("n.3", 400));
 }
 
-TEST_CASE("the oldest requests are forgotten when their reply subjects reach the byte limit") {
+TEST_CASE("at the byte limit, the oldest of the longest reply subjects is forgotten") {
   Permissions of;
   of.max_responses = 1;
   const PermissionSet rights(of);
   ResponsePermissions requests(100);
   const auto reply = [](char letter) { return std::string(40, letter); };
+  requests.add("short", rights, 0);
   for (const char letter : {'a', 'b', 'c', 'd'}) requests.add(reply(letter), rights, 0);
+  CHECK(requests.has("short", 0));
   CHECK_FALSE(requests.has(reply('a'), 0));
   CHECK(requests.take(reply('c'), 0));
   requests.add(reply('e'), rights, 0);  // in the room that the answer has left
