@@ -114,15 +114,17 @@ TEST_CASE("a state is read back as it was written, and no prefix of it is accept
   }
 }
 
+// Whether a state is decoded whose only segment has the id 5.
+bool is_accepted(uint64_t next_segment, uint64_t end = 4096) {
+  State state(no_index);
+  state.roll(std::shared_ptr<Segment>(new Segment{.id = 5, .format = {77, 123}, .capacity = 4096}),
+             nullptr);
+  state.next_segment = next_segment;
+  state.active().end = end;
+  return State(no_index).decode(state.encode(0)).ok();
+}
+
 TEST_CASE("a state is refused if a new segment could get an id that is in use") {
-  const auto is_accepted = [](uint64_t next_segment) {
-    State state(no_index);
-    state.roll(
-        std::shared_ptr<Segment>(new Segment{.id = 5, .format = {77, 123}, .capacity = 4096}),
-        nullptr);
-    state.next_segment = next_segment;
-    return State(no_index).decode(state.encode(0)).ok();
-  };
   CHECK_FALSE(is_accepted(5));
   CHECK(is_accepted(6));
   CHECK(is_accepted(uint64_t{1} << 63));
@@ -130,17 +132,8 @@ TEST_CASE("a state is refused if a new segment could get an id that is in use") 
 }
 
 TEST_CASE("a state is refused if a segment ends beyond the largest offset") {
-  const auto is_accepted = [](uint64_t end) {
-    State state(no_index);
-    state.roll(
-        std::shared_ptr<Segment>(new Segment{.id = 5, .format = {77, 123}, .capacity = 4096}),
-        nullptr);
-    state.next_segment = 6;
-    state.active().end = end;
-    return State(no_index).decode(state.encode(0)).ok();
-  };
-  CHECK(is_accepted(UINT32_MAX));
-  CHECK_FALSE(is_accepted(uint64_t{UINT32_MAX} + 1));
+  CHECK(is_accepted(6, UINT32_MAX));
+  CHECK_FALSE(is_accepted(6, uint64_t{UINT32_MAX} + 1));
 }
 
 }  // namespace
