@@ -6,6 +6,7 @@
 #include "jetstream/api/active_requests.h"
 #include "jetstream/api/requester.h"
 #include "jetstream/stream/stream.h"
+#include "protocol/spare_capacity.h"
 #include "protocol/to_size.h"
 
 namespace pipit::js {
@@ -80,7 +81,7 @@ class Manager::Inlet final : public Receiver {
     if (all.size() == all.capacity()) {
       std::erase_if(all, [](const auto& each) { return each.second.expired(); });
       // Leaves as much room as is in use, so the searches are rare, and a burst leaves no memory behind.
-      all.shrink_to_fit();
+      release_spare_capacity(all);
       all.reserve(2 * all.size() + 8);
     }
     all.emplace_back(request.from, request.requester);

@@ -4,6 +4,7 @@
 #include <cerrno>
 #include <cstring>
 
+#include "protocol/spare_capacity.h"
 #include "transport/platform/error.h"
 #include "transport/platform/socket.h"
 
@@ -149,7 +150,7 @@ void TcpStream::read_again() {
     if (!live()) return;
   }
   read_already_.erase(0, used);
-  if (read_already_.empty()) read_already_.shrink_to_fit();
+  if (read_already_.empty()) release_spare_capacity(read_already_);
 }
 
 bool TcpStream::read_some() {

@@ -12,6 +12,7 @@
 #include "jetstream/config/stream_config.h"
 #include "jetstream/setup/stream_setup.h"
 #include "jetstream/store/store.h"
+#include "protocol/spare_capacity.h"
 #include "protocol/subject.h"
 
 namespace pipit::js {
@@ -76,7 +77,7 @@ void PurgeLog::add(std::string_view filter, uint64_t through) {
   }
   append_purge_entry(kept, {through, filter});
   lines_ = std::move(kept);
-  lines_.shrink_to_fit();
+  release_spare_capacity(lines_);
 }
 
 void PurgeLog::merge(std::string_view text) {

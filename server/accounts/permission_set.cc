@@ -8,6 +8,7 @@
 #include "protocol/mqtt/copy_subjects.h"
 #include "protocol/quote.h"
 #include "protocol/reserved_tokens.h"
+#include "protocol/spare_capacity.h"
 #include "protocol/subject.h"
 #include "server/buffers/memory/estimates.h"
 #include "server/crypto/identity.h"
@@ -78,8 +79,8 @@ SubjectRules::SubjectRules(const std::vector<std::string>& patterns, bool as_mqt
     PIPIT_ASSERT(is_valid_rule(pattern, true));
     insert(pattern);
   }
-  nodes_.shrink_to_fit();
-  for (Node& node : nodes_) node.children.shrink_to_fit();
+  release_spare_capacity(nodes_);
+  for (Node& node : nodes_) release_spare_capacity(node.children);
 }
 
 size_t SubjectRules::bytes() const {

@@ -8,6 +8,7 @@
 #include <utility>
 #include <vector>
 
+#include "protocol/spare_capacity.h"
 #include "server/config/option_fields.h"
 
 namespace pipit {
@@ -123,7 +124,7 @@ std::vector<ConfigOrigins::Place> places_of(const Owner& owner, NotedFields& not
   places.reserve(noted.size() + kUnsaid);
   name_places(owner, 0, false, noted, places);
   // Some of the notes may belong to another owner, so the room for all of them can be too large.
-  if (places.size() < places.capacity() / 2) places.shrink_to_fit();
+  if (places.size() < places.capacity() / 2) release_spare_capacity(places);
   return places;
 }
 

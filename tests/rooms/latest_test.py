@@ -206,12 +206,14 @@ def stalled_readers_leave_memory_for_others() -> None:
     with started(OPEN + 'memory_limit: 64MB\nhttp: "127.0.0.1:-1"\n') as server, log_in(server) as boss:
         create(boss)
         fill(boss, names)
-        stalled = []
-        for _ in range(24):
-            stalled.append(page := slow_dashboard(server))
-            page.step()
-        held = server.json("/varz")["memory"]["held_by"]["subscriptions"]
-        check(1 << 20 < held <= 8 << 20, held, "bytes are counted, of 64 MB")
+        stalled: list[Dashboard] = []
+        for readers, most in (1, 2 << 20), (24, 8 << 20):
+            while len(stalled) < readers:
+                stalled.append(page := slow_dashboard(server))
+                page.step()
+            held = server.json("/varz")["memory"]["held_by"]["subscriptions"]
+            check(held <= most, held, "bytes are counted for", readers, "readers, of 64 MB")
+        check(held > 1 << 20, "only", held, "bytes are counted")
         equal(sorted(dashboard(server).load()), [f"chat.{name}" for name in names])
 
 

@@ -22,7 +22,7 @@ NO_NOUN = {"utils", "util", "common", "helpers", "helper", "misc"}
 
 VOCABULARY = "server/include/pipit/"
 VOCABULARY_HEADERS = {VOCABULARY + name + ".h" for name in ("export", "result", "payload", "message", "options")}
-FOR_ALL_FLOORS = {"protocol/to_size.h"}
+FOR_ALL_FLOORS = {"protocol/spare_capacity.h", "protocol/to_size.h"}
 GENERATED = {"pipit_config.h", "server/parts/monitor/live_page_data.h"}
 THIRD_PARTY = re.compile(
     r"(uv|simdjson|xxhash|lz4|snappy-c|zlib|crypt|sodium|sha1|sha2)\.h$|(uv|wslay|mbedtls|psa|openssl|doctest|benchmark|nats)/")

@@ -23,6 +23,7 @@
 #include "jetstream/store/state/state.h"
 #include "jetstream/store/store.h"
 #include "pipit/result.h"
+#include "protocol/spare_capacity.h"
 #include "protocol/to_size.h"
 #include "server/buffers/budget/memory_owner.h"
 
@@ -160,7 +161,7 @@ void FileStore::free_empty_parts() {
     return part->live == 0 && part->ids == 0 && !part->live_index;
   };
   for (const auto& [id, stream] : state_.streams)
-    if (std::erase_if(stream->parts, is_empty) > 0) stream->parts.shrink_to_fit();
+    if (std::erase_if(stream->parts, is_empty) > 0) release_spare_capacity(stream->parts);
 
   // The index of the active segment also has all that was deleted, and leaves the memory only when the segment ends.
   uint64_t unused = 0;

@@ -11,6 +11,7 @@
 
 #include "jetstream/jetstream.h"
 #include "jetstream/read/latest_read.h"
+#include "protocol/spare_capacity.h"
 #include "server/broker/broker.h"
 #include "server/parts/history/history_feed.h"
 #include "server/parts/history/history_meter.h"
@@ -98,7 +99,7 @@ void HistorySource::ask_for_pass(const HistoryReader& reader, js::HistoryQuery& 
 std::shared_ptr<const PassSubjects> HistorySource::take_subjects(js::HistoryBatch& batch) const {
   auto subjects = std::make_shared<PassSubjects>();
   subjects->lines = std::move(batch.subjects);
-  subjects->lines.shrink_to_fit();
+  release_spare_capacity(subjects->lines);
   subjects->memory = MemoryCharge(reactor_.broker().memory, MemoryKind::subscriptions, 0);
   subjects->memory.set(sizeof(PassSubjects) + subjects->lines.capacity());
   return subjects;

@@ -6,6 +6,7 @@
 #include <string_view>
 #include <vector>
 
+#include "protocol/spare_capacity.h"
 #include "server/broker/stats.h"
 
 namespace pipit {
@@ -26,7 +27,7 @@ class RecentEvents {
     events_.reserve(kEvents);
     if (events_.size() == kEvents) events_.pop_back();
     events_.insert(events_.begin(), {at_ns, level, shortened(text, kTextBytes)});
-    events_.front().text.shrink_to_fit();
+    release_spare_capacity(events_.front().text);
   }
   const std::vector<Event>& newest_first() const { return events_; }
 

@@ -4,6 +4,7 @@
 #include <utility>
 
 #include "protocol/json_writer.h"
+#include "protocol/spare_capacity.h"
 
 namespace pipit::presence {
 namespace {
@@ -104,7 +105,8 @@ Roster::User Roster::add(const Person& person, Place place) {
   if (is_new) {
     member.details = person.name;
     member.name_size = static_cast<uint32_t>(person.name.size());
-    if (!person.data.empty()) member.details.append(kDataKey).append(person.data).shrink_to_fit();
+    if (!person.data.empty())
+      release_spare_capacity(member.details.append(kDataKey).append(person.data));
   }
   if (place == Place::local) {
     ++member.subscriptions;

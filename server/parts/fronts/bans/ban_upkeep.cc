@@ -5,6 +5,7 @@
 #include <optional>
 #include <utility>
 
+#include "protocol/spare_capacity.h"
 #include "transport/platform/clock.h"
 
 namespace pipit::fronts {
@@ -86,7 +87,7 @@ void BanUpkeep::send_next() {
     else
       bucket_.put({key, table->find(account_, key, now_ns).value_or(Ban())}, seq, answered);
   }
-  if (planned_.empty()) planned_.shrink_to_fit();
+  if (planned_.empty()) release_spare_capacity(planned_);
 }
 
 void BanUpkeep::on_answer(const BanKey& key, uint64_t seq, Task task,
