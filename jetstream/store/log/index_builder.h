@@ -26,7 +26,7 @@ class IndexBuilder final : private IndexSink {
   IndexBuilder(Vfs& vfs, const Segment& segment, size_t memory_bytes,
                std::shared_ptr<File> file = nullptr);
 
-  // Call it once. It calls `source` up to three times, and reads `segment.end` only afterwards. It syncs nothing.
+  // Call it once. It calls `source` up to three times, and reads `segment.end` only afterwards.
   Result<void> build(const IndexSource& source);
 
   // The following methods need a successful build().

@@ -91,7 +91,7 @@ class SegmentFiles {
   static Result<void> cut_to_records(Vfs& vfs, const Segment& segment);
   // Adds a message that a scan of its segment has found to the index of its stream.
   static void add_to_index(LiveParts& parts, const ParsedRecord& parsed, uint64_t offset);
-  // A sync is needed only for an index that cannot be made again from the records.
+  // `sync` makes the index durable, which is needed only if it cannot be rebuilt from the records.
   static Result<void> write_index(Vfs& vfs, const Segment& segment, const LiveParts& parts,
                                   bool sync = false);
   BlockCache& cache() { return cache_; }

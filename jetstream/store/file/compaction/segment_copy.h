@@ -53,7 +53,7 @@ class SegmentCopy {
   Result<void> write_records(File* file);
   // Makes the index of the written `file`. It is sorted on the disk if it needs more than `memory_bytes`.
   Result<void> make_index(Vfs& vfs, const std::shared_ptr<File>& file, size_t memory_bytes);
-  // Fails only if the index could not be written and is needed. It is synced if the records cannot replace it,
+  // Fails only if the index could not be written and is needed. It is made durable if the records cannot replace it,
   // or if that would take a sort on the disk.
   Result<void> save_index();
   // [with the lock] Makes the parts of the new segment, without what was deleted during the copy.
