@@ -1,6 +1,7 @@
 #include "server/accounts/response_permissions.h"
 
 #include <algorithm>
+#include <bit>
 
 #include "pipit/result.h"
 
@@ -23,27 +24,37 @@ bool is_jetstream_request(std::string_view subject) {
 
 void ResponsePermissions::clear() {
   by_reply_.clear();
-  long_.clear();
-  requests_.clear();
+  classes_.clear();
   bytes_ = 0;
 }
 
+// Usual inboxes are in the first class. Each further one doubles the length.
+ResponsePermissions::SizeClass& ResponsePermissions::class_of(std::string_view reply) {
+  constexpr size_t kFirstClassBytes = 64;
+  return classes_[std::bit_floor(reply.size() / kFirstClassBytes)];
+}
+
 void ResponsePermissions::forget(Requests::iterator request) {
+  SizeClass& size_class = class_of(request->reply);
+  size_class.bytes -= request->reply.size();
   bytes_ -= request->reply.size();
-  if (is_long(request->reply)) long_.erase(request->among_long);
   by_reply_.erase(request->reply);
-  requests_.erase(request);
+  size_class.requests.erase(request);
 }
 
 void ResponsePermissions::drop_old(int64_t now_ns, std::vector<std::string>* dropped) {
-  const auto drop = [&](Requests::iterator request) {
-    if (dropped != nullptr) dropped->push_back(request->reply);
-    forget(request);
+  const auto drop_oldest = [&](SizeClass& from) {
+    if (dropped != nullptr) dropped->push_back(from.requests.front().reply);
+    forget(from.requests.begin());
   };
-  while (!requests_.empty() &&
-         (requests_.front().until_ns < now_ns || requests_.size() >= kMaxRequests))
-    drop(requests_.begin());
-  while (bytes_ >= max_bytes_ && !long_.empty()) drop(long_.begin()->second);
+  for (auto& [length, each] : classes_)
+    while (!each.requests.empty() && each.requests.front().until_ns < now_ns) drop_oldest(each);
+  while (!empty() && (by_reply_.size() >= kMaxRequests || bytes_ >= max_bytes_)) {
+    const auto use = [&](const auto& each) {
+      return bytes_ >= max_bytes_ ? each.second.bytes : each.second.requests.size();
+    };
+    drop_oldest(std::ranges::max_element(classes_, {}, use)->second);
+  }
 }
 
 void ResponsePermissions::add(std::string_view reply, const PermissionSet& rights, int64_t now_ns) {
@@ -57,9 +68,11 @@ void ResponsePermissions::add(std::string_view reply, const PermissionSet& right
   }
   const int64_t expire = rights.responses_expire_ns();
   const int64_t until = expire < 0 || expire > INT64_MAX - now_ns ? INT64_MAX : now_ns + expire;
-  const auto request = requests_.insert(requests_.end(), {std::string(reply), left, until, {}});
+  SizeClass& size_class = class_of(reply);
+  const auto request =
+      size_class.requests.insert(size_class.requests.end(), {std::string(reply), left, until});
+  size_class.bytes += reply.size();
   bytes_ += reply.size();
-  if (is_long(reply)) request->among_long = long_.emplace(reply.size(), request);
   by_reply_.emplace(request->reply, request);
 }
 

@@ -3,7 +3,6 @@
 #pragma once
 #include <cstddef>
 #include <cstdint>
-#include <functional>
 #include <list>
 #include <map>
 #include <string>
@@ -17,15 +16,17 @@ namespace pipit {
 
 class ResponsePermissions {
  public:
-  // The oldest request is forgotten to make room when there are kMaxRequests. The requesters choose the reply subjects,
-  // so these are limited to `max_bytes` too. At that limit the longest is forgotten, which spares ordinary requests.
+  // A request is forgotten to make room when there are kMaxRequests, or when their reply subjects add up to `max_bytes`.
+  // It is the oldest of the size class that uses most of that limit, so long subjects do not displace ordinary ones.
   static constexpr size_t kMaxRequests = 65536;
   static constexpr size_t kDefaultMaxBytes = size_t{16} << 20;
 
   ResponsePermissions() = default;
   explicit ResponsePermissions(size_t max_bytes) : max_bytes_(max_bytes) {}
+  ResponsePermissions(const ResponsePermissions&) = delete;
+  ResponsePermissions& operator=(const ResponsePermissions&) = delete;
 
-  bool empty() const { return requests_.empty(); }
+  bool empty() const { return by_reply_.empty(); }
   void clear();
   // Call this when a request with the reply subject `reply` was delivered. Requires: `rights` have
   // max_responses, and do not allow publishing to `reply` anyway.
@@ -40,26 +41,25 @@ class ResponsePermissions {
   bool take(std::string_view subject, int64_t now_ns);
 
  private:
-  struct Request;
-  using Requests = std::list<Request>;  // the oldest first
-  using ByLength = std::multimap<size_t, Requests::iterator, std::greater<>>;
   struct Request {
     std::string reply;
     int64_t left;  // replies that are still allowed; negative: no limit
     int64_t until_ns;
-    ByLength::iterator among_long;  // only if is_long()
+  };
+  using Requests = std::list<Request>;  // the oldest first
+  struct SizeClass {
+    Requests requests;
+    size_t bytes = 0;  // of their reply subjects
   };
 
-  // The byte limit cannot be reached without such a subject, so the others need no order by length.
-  bool is_long(std::string_view reply) const { return reply.size() > max_bytes_ / kMaxRequests; }
+  SizeClass& class_of(std::string_view reply);
   void forget(Requests::iterator request);
 
   size_t max_bytes_ = kDefaultMaxBytes;
-  size_t bytes_ = 0;  // of the reply subjects in requests_
-  Requests requests_;
-  ByLength long_;
-  std::unordered_map<std::string_view, Requests::iterator>
-      by_reply_;  // the keys point into requests_
+  size_t bytes_ = 0;  // of all classes
+  std::map<size_t, SizeClass> classes_;
+  // The keys point into the requests.
+  std::unordered_map<std::string_view, Requests::iterator> by_reply_;
 };
 
 }  // namespace pipit

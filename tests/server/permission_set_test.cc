@@ -274,22 +274,25 @@ TEST_CASE("requests may be answered so often, so long, and not those that name J
   CHECK_FALSE(may("n.3", 400));
 }
 
-TEST_CASE("at the byte limit, the oldest of the longest reply subjects is forgotten") {
+TEST_CASE("at the byte limit, the size class with the most bytes loses its oldest request") {
   Permissions of;
   of.max_responses = 1;
   const PermissionSet rights(of);
-  ResponsePermissions requests(100);
-  const auto reply = [](char letter) { return std::string(40, letter); };
+  ResponsePermissions requests(500);
+  const auto reply = [](char letter) { return std::string(100, letter); };
+  const std::string longest(130, 'z');
   requests.add("short", rights, 0);
-  for (const char letter : {'a', 'b', 'c', 'd'}) requests.add(reply(letter), rights, 0);
+  requests.add(longest, rights, 0);
+  for (const char letter : {'a', 'b', 'c', 'd', 'e'}) requests.add(reply(letter), rights, 0);
   CHECK(requests.has("short", 0));
+  CHECK(requests.has(longest, 0));
   CHECK_FALSE(requests.has(reply('a'), 0));
   CHECK(requests.take(reply('c'), 0));
-  requests.add(reply('e'), rights, 0);  // in the room that the answer has left
+  requests.add(reply('f'), rights, 0);  // in the room that the answer has left
   CHECK(requests.has(reply('b'), 0));
   requests.clear();
-  for (const char letter : {'f', 'g', 'h'}) requests.add(reply(letter), rights, 0);
-  CHECK(requests.has(reply('f'), 0));
+  for (const char letter : {'g', 'h', 'i', 'j', 'k'}) requests.add(reply(letter), rights, 0);
+  CHECK(requests.has(reply('g'), 0));
 }
 
 }  // namespace permission_set_test
