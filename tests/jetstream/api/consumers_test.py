@@ -23,6 +23,7 @@ from tests.jetstream.api.normal import expanded, normal
 from tests.support.nats_client import Message, NatsClient
 from tests.support.seeds import choose_seed
 from tests.support.server_process import ServerProcess, genuine_server, genuine_version
+from tests.support.subjects import matches
 
 STEPS = 120       # a schedule
 PATIENCE_S = 10   # until both agree
@@ -72,6 +73,7 @@ class Side:
     def __init__(self, binary, reactors):
         self.server = ServerProcess(binary, config=config(reactors)).ready()
         self.deliveries = []  # reply subjects
+        self.subjects = defaultdict(dict)  # consumer -> stream sequence -> subject, of the delivered messages
         self.advice = Counter()
         self._connect()
 
@@ -101,6 +103,7 @@ class Side:
         self.client.close()
         self._connect()
         self.deliveries.clear()
+        self.subjects.clear()
         self.advice.clear()
 
     def play(self, step):
@@ -172,11 +175,23 @@ class Side:
         return {"consumers": consumers, "stream": json.loads(expanded(timeless(shown(state)))), "heard": heard,
                 "advice": advice}
 
+    def deleted_outside_filters(self, info):
+        """Counts the deleted messages above the consumer's ack floor that it has delivered, and that its filters exclude."""
+        filters = info["config"].get("filter_subjects") or [info["config"].get("filter_subject") or ">"]
+        excluded = [seq for seq, subject in self.subjects[info["name"]].items()
+                    if seq > info["ack_floor"]["stream_seq"] and not any(matches(each, subject) for each in filters)]
+        return sum("error" in json.loads(self.client.request("$JS.API.STREAM.MSG.GET.S", json.dumps({"seq": seq})).data)
+                   for seq in excluded)
+
     def take(self):
         """What was heard is compared."""
         taken = {sid: messages for sid, messages in self.client.heard.items() if sid != ADVICE}
         for sid in sorted(taken):
-            self.deliveries += [message.reply for message in taken[sid] if message.reply.startswith(b"$JS.ACK.")]
+            for message in taken[sid]:
+                if message.reply.startswith(b"$JS.ACK."):
+                    self.deliveries.append(message.reply)
+                    consumer, seq = message.reply.decode().split(".")[3:6:2]
+                    self.subjects[consumer][int(seq)] = message.subject.decode()
         self.client.heard.clear()
 
 
@@ -339,12 +354,12 @@ class Comparison:
         return floors[0] == floors[1] != [0]
 
     def _awaits_deleted(self):
-        """True if only nats-server still awaits an acknowledgement after a change of filters. It reports a deletion only to
+        """True if only nats-server still awaits the acknowledgement of a deleted message. It reports a deletion only to
         the consumers whose current filters match, so the two cannot be compared from then on.
         """
-        genuine, pipit = ({info["name"]: info["num_ack_pending"] for info in side.all_info()}
-                          for side in (self.genuine, self.pipit))
-        return any(genuine[name] > pipit[name] for name in self.refiltered & genuine.keys() & pipit.keys())
+        pipit = {info["name"]: info["num_ack_pending"] for info in self.pipit.all_info()}
+        return any(0 < info["num_ack_pending"] - pipit[info["name"]] <= self.genuine.deleted_outside_filters(info)
+                   for info in self.genuine.all_info() if info["name"] in self.refiltered & pipit.keys())
 
     def _answer(self, step, text):
         # The reply subject says how many are left, as in line(), and nobody listens to it any more.

@@ -7,21 +7,17 @@ must still get what is theirs later, count it correctly, and report the end of t
 
 import json
 import random
-import re
 import sys
 
 from tests.support.jetstream_client import api, await_stream
 from tests.support.nats_client import NatsClient
 from tests.support.seeds import choose_seed
 from tests.support.server_process import ServerProcess, check, equal, tap, wait_until
+from tests.support.subjects import matches
 
 CONFIG = 'listen: "127.0.0.1:-1"\njetstream { store_dir: "@DIR@/store", max_mem: 64M, max_file: 1G }\n'
 DEVICES = 40
 SEED = int(sys.argv[2]) if len(sys.argv) > 2 else choose_seed()
-
-
-def matches(pattern, subject):
-    return re.fullmatch(pattern.replace(".", r"\.").replace("*", "[^.]+").replace(">", ".+"), subject)
 
 
 class Fleet:
