@@ -207,7 +207,7 @@ def stalled_readers_leave_memory_for_others() -> None:
         create(boss)
         fill(boss, names)
         stalled: list[Dashboard] = []
-        for readers, most in (1, 2 << 20), (24, 8 << 20):
+        for readers, most in (1, 1 << 20), (24, 8 << 20):
             while len(stalled) < readers:
                 stalled.append(page := slow_dashboard(server))
                 page.step()

@@ -33,7 +33,7 @@ size_t max_listed(const LatestState& latest, const MemoryUse& memory) {
   if (memory.limit == 0) return std::max(latest.max_subjects, kMinListedSubjects);
   const uint64_t share = memory.limit / 8;
   const uint64_t room = share - std::min(share, memory.bytes_of(MemoryKind::subscriptions));
-  const uint64_t bytes = std::min(room / 4, memory.free_bytes() / 16);
+  const uint64_t bytes = std::min(room / 8, memory.free_bytes() / 16);
   const size_t affordable =
       std::min<uint64_t>(latest.max_subjects, bytes / js::kListedSubjectBytes);
   return std::max({affordable, latest.max_subjects / 128, kMinListedAtLimit});
