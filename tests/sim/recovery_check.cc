@@ -174,8 +174,10 @@ void RecoveryCheck::read_messages(StreamId id, const ModelStream& known, ModelSt
 void RecoveryCheck::check_message(const ModelStream& known, ModelStream& stream,
                                   StoredMessage message) {
   const uint64_t seq = message.seq;
+  // The time may be all that tells a failed message from the later one with its sequence.
   const auto same = [&](const ModelMessage& each) {
-    return each.seq == seq && each.payload == message.payload && each.subject == message.subject;
+    return each.seq == seq && each.ts_ns == message.ts_ns && each.payload == message.payload &&
+           each.subject == message.subject;
   };
   const auto found = known.messages.find(seq);
   const ModelMessage* const sent = found == known.messages.end() ? nullptr : &found->second;
@@ -190,7 +192,6 @@ void RecoveryCheck::check_message(const ModelStream& known, ModelStream& stream,
     return fail("a deleted message is back: " + std::to_string(seq));
   }
   const ModelMessage& of = sent && same(*sent) ? *sent : *failed;
-  if (message.ts_ns != of.ts_ns) return fail("the time of a message is another");
   ModelMessage& kept = stream.messages[seq];
   kept = {seq, std::move(message.subject), std::move(message.payload), 0, 0};
   kept.id = of.id;
