@@ -383,6 +383,8 @@ void Manager::wake(size_t home) {
 
 // Before whoever waits looks how far the store is.
 void Manager::expect_commit() {
+  // A thread that finds the mark relies on the registration, so it must not pass one that is still registering.
+  const std::lock_guard lock(registering_);
   if (!expects_.exchange(true)) storage_.expect(*this);
 }
 

@@ -9,6 +9,7 @@
 #include <functional>
 #include <map>
 #include <memory>
+#include <mutex>
 #include <span>
 #include <string>
 #include <vector>
@@ -133,7 +134,8 @@ class Manager final : public StorageUser {
   JsClock& clock_;
   CommitWait commits_;
   std::atomic<bool> started_{false};
-  std::atomic<bool> expects_{false};            // the storage knows that it waits
+  std::mutex registering_;            // held while expects_ is set and the storage is told
+  std::atomic<bool> expects_{false};  // the storage knows that it waits
   std::vector<std::unique_ptr<Shard>> shards_;  // only make_shard() touches it
   DirectReader reader_{homes_, settings_.memory};
   Homes homes_;
