@@ -74,6 +74,10 @@ if not sanitized
   test('torture, a disk that fails reads', python, args: [files('failing_reads_test.py'), pipit],
     depends: failing_reads, env: torture_env + {'FAILING_READS_SO': failing_reads.full_path()},
     suite: ['torture', 'genuine'], protocol: 'tap', timeout: 300)
+  late_locks = shared_module('late_locks', 'late_locks.c', name_prefix: '',
+    dependencies: [dependency('dl'), threads], override_options: ['c_std=gnu11'])
+  test('torture, wake-ups after a commit', python, args: [files('wake_ups_test.py'), pipit, late_locks],
+    env: torture_env, suite: 'torture', protocol: 'tap', timeout: 120)
   shared_module('late_threads', 'late_threads.c', name_prefix: '',
     dependencies: [dependency('dl'), threads], override_options: ['c_std=gnu11'])
 endif
