@@ -395,7 +395,8 @@ int serve(Options options, ProcessOptions process, const Flags& flags,
       print_before_log(LogLevel::fatal, program, why);
     return kExitFailed;
   };
-  auto store = PIPIT_JETSTREAM ? choose_default_store(options.jetstream) : DefaultStore();
+  Result<DefaultStore> store = DefaultStore();
+  if (PIPIT_JETSTREAM) store = choose_default_store(options.jetstream);
   if (!store.ok()) return fail(store.error().text);
   auto created = Server::Impl::create(std::move(options), built_parts(), health_minute_ns,
                                       inherited_limit, std::move(store).value(), make_drive);
