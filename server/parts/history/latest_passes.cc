@@ -12,6 +12,7 @@
 #include "jetstream/jetstream.h"
 #include "jetstream/read/latest_read.h"
 #include "protocol/spare_capacity.h"
+#include "protocol/to_size.h"
 #include "server/broker/broker.h"
 #include "server/parts/history/history_feed.h"
 #include "server/parts/history/history_meter.h"
@@ -34,8 +35,7 @@ size_t max_listed(const LatestState& latest, const MemoryUse& memory) {
   const uint64_t share = memory.limit / 8;
   const uint64_t room = share - std::min(share, memory.bytes_of(MemoryKind::subscriptions));
   const uint64_t bytes = std::min(room / 8, memory.free_bytes() / 16);
-  const size_t affordable =
-      std::min<uint64_t>(latest.max_subjects, bytes / js::kListedSubjectBytes);
+  const size_t affordable = std::min(latest.max_subjects, to_size(bytes / js::kListedSubjectBytes));
   return std::max({affordable, latest.max_subjects / 128, kMinListedAtLimit});
 }
 
@@ -154,7 +154,7 @@ void HistorySource::send_pass(HistoryReader& reader, const js::HistoryBatch& bat
     client.deliver(reader.ref, held.message, held.slab, 0);
   }
   if (!reader.was_live && pass.sent > sent_before)
-    meter.count(sent_before + 1, pass.sent, pass.sent - sent_before, bytes);
+    meter.count(sent_before + 1, pass.sent, to_size(pass.sent - sent_before), bytes);
   if (reader.step != Step::reading) return;
   pass.offset = end;
   if (end < pass.subjects->lines.size()) return queue(reader);
