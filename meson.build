@@ -2,10 +2,18 @@ project('pipit', 'cpp',
   version: '0.8.0',
   license: 'Apache-2.0',
   meson_version: '>=1.0.0',
-  default_options: ['cpp_std=c++20', 'warning_level=3', 'buildtype=debugoptimized', 'b_ndebug=if-release',
-                    'default_library=both', 'pkgconfig.relocatable=true'])
+  default_options: ['warning_level=3', 'buildtype=debugoptimized', 'b_ndebug=if-release', 'default_library=both',
+                    'pkgconfig.relocatable=true'])
 
 cxx = meson.get_compiler('cpp')
+# The sources are C++23, and the public headers C++20. Debian 12's meson has no `cpp_std` for C++23.
+cpp_standard = cxx.first_supported_argument('-std=c++23', '-std=c++2b')
+assert(cpp_standard != [], 'Pipit needs a C++23 compiler')
+add_project_arguments(cpp_standard, language: 'cpp')
+if cxx.get_id() == 'clang' and cxx.version().version_compare('<15')
+  # It miscompiles libstdc++'s `if consteval`: std::is_constant_evaluated() would be true at run time.
+  add_project_arguments('-U__cpp_if_consteval', '-Wno-builtin-macro-redefined', language: 'cpp')
+endif
 # Each platform folder has both files. The portable one is that of macOS and FreeBSD; it runs on Linux, too.
 platform_variant = host_machine.system() == 'linux' and get_option('platform') == 'auto' ? 'linux.cc' : 'portable.cc'
 windows = host_machine.system() == 'windows'
@@ -76,6 +84,14 @@ if optimised
   # The linker drops unused code. It would take memory, too, because the kernel maps the pages around code that runs.
   add_project_arguments('-ffunction-sections', '-fdata-sections', language: 'cpp')
   add_project_link_arguments(drop_unused, language: 'cpp')
+  if cxx.get_id() == 'gcc' and cxx.version().version_compare('>=16')
+    # It would refer to the likely targets of indirect calls, and so link parts that a program has not chosen.
+    add_project_arguments('-fno-devirtualize-speculatively', '-fno-speculatively-call-stored-functions', language: 'cpp')
+    if get_option('optimization') == '2'
+      # Its defaults add 5 % to the code that is built for speed, which breaks the size limits of embedding programs.
+      add_project_arguments('--param=inline-unit-growth=25', '-fno-align-jumps', language: 'cpp')
+    endif
+  endif
 endif
 
 if get_option('fuzz')

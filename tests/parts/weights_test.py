@@ -20,7 +20,7 @@ BUILD = Path(sys.argv[1]).resolve()
 LIMITS = {"a client": 728_000, "the core": 1_768_000, "jetstream": 4_561_000, "libpipit.so": 7_853_000}
 # For each part a name that only its code has, and the parts that it brings.
 PARTS = {"jetstream": ("pipit::js::store::FileStore", ()), "mqtt": ("pipit::mqtt::MqttConnection", ("jetstream",)),
-         "history": ("pipit::history::HistorySource", ("jetstream",)), "presence": (" pipit::presence::RoomTable::", ()),
+         "history": ("pipit::history::HistorySource", ("jetstream",)), "presence": ("pipit::presence::RoomTable::", ()),
          "http": ("pipit::http_api::HttpConnection", ()), "tokens": ("pipit::JwtAuthenticator", ()),
          "fronts": ("pipit::fronts::Front::", ("leaf", "history", "presence", "jetstream")),
          "monitor": ("pipit::MonitorHttp::bind(", ()), "outbox": ("pipit::Outbox::", ("leaf", "jetstream")),
@@ -51,8 +51,9 @@ def linked(program, *objects):
 
 
 def parts_in(program):
-    names = run("nm", "-C", program)
-    return {part for part, (name, _) in PARTS.items() if name in names}
+    """Template arguments do not count: GCC merges equal instances of a template, and keeps the name of any of them."""
+    symbols = run("nm", "-C", "--just-symbols", program).splitlines()
+    return {part for part, (name, _) in PARTS.items() if any(symbol.startswith(name) for symbol in symbols)}
 
 
 def client(folder):

@@ -1,4 +1,4 @@
-"""Builds Pipit, unoptimised, with the oldest compiler and libuv that are supported: those of Ubuntu 22.04."""
+"""Builds Pipit, unoptimised, with the oldest compiler and libuv that are supported."""
 import shutil
 from pathlib import Path
 
@@ -17,7 +17,7 @@ def build() -> list[str | Path]:
         run("micromamba", "create", "--yes", "--quiet", "--no-deps", "--prefix", libuv, "--channel", "conda-forge",
             "libuv=1.43")
     if not (pipit / "build.ninja").exists():
-        run("env", "CXX=g++-11", "meson", "setup", pipit, *UNITY, "-Doptimization=0", "-Ddebug=false", "-Dtests=false",
+        run("env", "CXX=g++-12", "meson", "setup", pipit, *UNITY, "-Doptimization=0", "-Ddebug=false", "-Dtests=false",
             "-Dwerror=true", f"-Dpkg_config_path={libuv}/lib/pkgconfig")
     run("ninja", "-C", pipit)
     return ["env", f"LD_LIBRARY_PATH={libuv}/lib", pipit / "pipit"]

@@ -73,7 +73,7 @@ def tidy(root: Path, build: Path, tools: Path, paths: list[str]) -> str:
                                  for number, path in enumerate(paths)),
                          encoding="utf-8")
         ours = "|".join(re.escape(path) for path in paths)
-        flags = ["-std=c++20", "-w", "-DXXH_INLINE_ALL", "-DDOCTEST_CONFIG_SUPER_FAST_ASSERTS", f"-I{build}", f"-I{root}",
+        flags = ["-std=c++2b", "-w", "-DXXH_INLINE_ALL", "-DDOCTEST_CONFIG_SUPER_FAST_ASSERTS", f"-I{build}", f"-I{root}",
                  f"-I{root}/server/include"]
         # With comments and macros, and with the headers of the system.
         status, read = run("clang++", "-E", "-P", "-C", "-dD", *flags, whole, folder=root)
