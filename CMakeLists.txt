@@ -10,7 +10,7 @@
 # example "-Dtls=disabled;-Dbcrypt=disabled". The library is static unless BUILD_SHARED_LIBS is on.
 # pipit::c is for C programs: libpipit-c if that is built as a shared library, and otherwise the same library.
 # CMAKE_BUILD_PARALLEL_LEVEL limits the compilers; without it, the CPUs and the memory do.
-cmake_minimum_required(VERSION 3.16)
+cmake_minimum_required(VERSION 4.4)
 
 # The build runs this file as a script, because only then the level is known.
 if(CMAKE_SCRIPT_MODE_FILE)

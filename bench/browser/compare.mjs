@@ -1,6 +1,6 @@
 // Measures the CPU time of a browser that receives data with the official client, and prints the tables of docs/PERFORMANCE.md.
 // All processes of the browser count. The servers take turns within each round. Needs `npm ci` in tests/interop.
-import { randomBytes, webcrypto } from "node:crypto";
+import { randomBytes } from "node:crypto";
 import { createRequire } from "node:module";
 import { loadavg } from "node:os";
 import { parseArgs } from "node:util";
@@ -11,7 +11,6 @@ import { PageServer } from "../../tests/interop/page_server.mjs";
 import { compareDashboards, kHistory } from "./dashboard.mjs";
 import { cpuMsDuring } from "./process_tree.mjs";
 
-globalThis.crypto ??= /** @type {Crypto} */ (webcrypto);
 const require = createRequire(new URL("../../tests/interop/", import.meta.url));
 const { connect } = require("@nats-io/transport-node"), { Kvm } = require("@nats-io/kv"), { Objm } = require("@nats-io/obj");
 

@@ -1,3 +1,3 @@
 module storm_clients
 
-go 1.21
+go 1.27

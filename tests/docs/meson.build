@@ -19,7 +19,7 @@ if not sanitized
     foreach name, file : {'manual for browsers': 'manual', 'the example chat': 'chat'}
       test(name, python, suite: ['interop', 'jetstream'], protocol: 'tap', timeout: 200, env: python_env,
         args: [files('sandbox.py'), pipit, 'env', 'PIPIT_SERVER=/usr/bin/pipit', node.full_path(),
-               '--test-reporter=tap', '--experimental-websocket', files('../interop/' + file + '.test.mjs')])
+               '--test-reporter=tap', files('../interop/' + file + '.test.mjs')])
     endforeach
   endif
 endif

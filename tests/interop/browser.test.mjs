@@ -4,7 +4,6 @@
 //   node --test-reporter=tap browser.test.mjs [reactors]
 import * as transport from "@nats-io/transport-node";
 import { equal } from "node:assert/strict";
-import { webcrypto } from "node:crypto";
 import { after, test } from "node:test";
 import { Broker } from "./broker.mjs";
 import { Chromium } from "./chromium.mjs";
@@ -13,7 +12,6 @@ import { within } from "./deadline.mjs";
 import { receiveAll, sendAll } from "./exchange.mjs";
 import { PageServer } from "./page_server.mjs";
 
-globalThis.crypto ??= webcrypto;
 const reactors = Number(process.argv[2] ?? 1);
 const kExchanged = 100_000;
 const kExchangeLimitMs = 240_000;

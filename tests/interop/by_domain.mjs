@@ -5,12 +5,10 @@ import { jetstream, jetstreamManager } from "@nats-io/jetstream";
 import { Kvm } from "@nats-io/kv";
 import { Objm } from "@nats-io/obj";
 import { connect } from "@nats-io/transport-node";
-import { webcrypto } from "node:crypto";
 import { watchBucket } from "./buckets.mjs";
 import { equal } from "./expect.mjs";
 import { storeObjects } from "./objects.mjs";
 
-globalThis.crypto ??= webcrypto;
 const [servers, domain] = process.argv.slice(2);
 const connection = await connect({ servers });
 const far = jetstream(connection, { domain });

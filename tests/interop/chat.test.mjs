@@ -1,6 +1,6 @@
 // docs/examples/chat, started by its own commands, in Chromium and with the official client.
 //
-//   node --test-reporter=tap --experimental-websocket chat.test.mjs    in a network of its own, as the example names ports
+//   node --test-reporter=tap chat.test.mjs    in a network of its own, as the example names ports
 //
 // OFFLINE_S keeps the tabs offline for at least so many seconds; without it, until their tokens have expired.
 // With PICTURES=folder it leaves there what the chat looks like.

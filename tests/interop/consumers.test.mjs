@@ -10,7 +10,6 @@ import * as obj from "@nats-io/obj";
 import * as transport from "@nats-io/transport-node";
 import { deepEqual, equal } from "node:assert/strict";
 import { execFile } from "node:child_process";
-import { webcrypto } from "node:crypto";
 import { after, test } from "node:test";
 import { promisify } from "node:util";
 import * as nats from "nats";
@@ -24,7 +23,6 @@ import { PageServer } from "./page_server.mjs";
 import { patience } from "./streams.mjs";
 import { readInOrder, shareWork } from "./workers.mjs";
 
-globalThis.crypto ??= webcrypto;
 globalThis.WebSocket ??= WebSocket;
 const kObject = 20 << 20;  // bytes
 const kInPage = 2 << 20;

@@ -8,7 +8,7 @@ import { Objm } from "@nats-io/obj";
 import { connect, headers } from "@nats-io/transport-node";
 import { deepEqual, equal } from "node:assert/strict";
 import { spawn } from "node:child_process";
-import { randomBytes, webcrypto } from "node:crypto";
+import { randomBytes } from "node:crypto";
 import { once } from "node:events";
 import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
@@ -17,7 +17,6 @@ import { createInterface } from "node:readline";
 import { after, test } from "node:test";
 import { within } from "./deadline.mjs";
 
-globalThis.crypto ??= webcrypto;
 const folder = mkdtempSync(join(tmpdir(), "pipit-embedded-"));
 const program = spawn(process.env.EMBEDDED_BUCKETS, [folder], { stdio: ["pipe", "pipe", "inherit"] });
 const exit = once(program, "close");

@@ -6,7 +6,6 @@
 // With PICTURES=folder it leaves there what the pages look like.
 import * as transport from "@nats-io/transport-node";
 import { deepEqual, equal, match, ok } from "node:assert/strict";
-import { webcrypto } from "node:crypto";
 import { writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { after, test } from "node:test";
@@ -17,7 +16,6 @@ import { Chromium } from "./chromium.mjs";
 import { within } from "./deadline.mjs";
 import { Line } from "./line.mjs";
 
-globalThis.crypto ??= webcrypto;
 const broker = await Broker.start({ reactors: Number(process.argv[2] ?? 1), jetstream: true });
 // A server of their own, so that pages also load while the broker is down.
 const site = await Broker.start({ webMore: `files: "${fileURLToPath(new URL("../../docs/examples", import.meta.url))}"` });

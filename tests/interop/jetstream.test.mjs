@@ -8,7 +8,6 @@ import { startFastIngest } from "@nats-io/jetstream/internal";
 import * as transport from "@nats-io/transport-node";
 import { deepEqual, equal } from "node:assert/strict";
 import { spawn } from "node:child_process";
-import { webcrypto } from "node:crypto";
 import { after, test } from "node:test";
 import { Broker } from "./broker.mjs";
 import { Chromium } from "./chromium.mjs";
@@ -17,7 +16,6 @@ import { PageServer } from "./page_server.mjs";
 import { publishOnThread, readOnThread } from "./stream_thread.mjs";
 import { bodyOf, manage, patience } from "./streams.mjs";
 
-globalThis.crypto ??= webcrypto;
 const reactors = Number(process.argv[2] ?? 1);
 const kMessages = 100_000;
 const kLimitMs = 200_000;

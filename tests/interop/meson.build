@@ -9,11 +9,11 @@ if node.found()
   if libnats.found()
     add_languages('c', native: false)
     libnats_client = executable('libnats_client', 'libnats_client.c', include_directories: build_root,
-      dependencies: [libnats, libuv], override_options: ['c_std=gnu11'])
+      dependencies: [libnats, libuv], override_options: ['c_std=gnu2x'])
     libnats_jetstream = executable('libnats_jetstream', 'libnats_jetstream.c', include_directories: build_root,
-      dependencies: libnats, override_options: ['c_std=gnu11'])
+      dependencies: libnats, override_options: ['c_std=gnu2x'])
     libnats_consumers = executable('libnats_consumers', 'libnats_consumers.c', include_directories: build_root,
-      dependencies: libnats, override_options: ['c_std=gnu11'])
+      dependencies: libnats, override_options: ['c_std=gnu2x'])
     interop_env += {'LIBNATS_CLIENT': libnats_client.full_path(),
                     'LIBNATS_JETSTREAM': libnats_jetstream.full_path(),
                     'LIBNATS_CONSUMERS': libnats_consumers.full_path()}
@@ -43,7 +43,7 @@ if node.found()
   endif
   if libnats.found() and get_option('mqtt').allowed()
     libnats_reader = executable('libnats_reader', 'libnats_reader.c', include_directories: build_root,
-      dependencies: libnats, override_options: ['c_std=gnu11'])
+      dependencies: libnats, override_options: ['c_std=gnu2x'])
     test('interop hostile bytes', python, args: [files('hostile_bytes_test.py'), pipit, libnats_reader], env: python_env,
       suite: ['interop', 'jetstream'], protocol: 'tap', timeout: 300)
   endif
@@ -89,14 +89,14 @@ if node.found()
                         'gaps, refusals and renewals': 'module_outcomes',
                         'changing permissions': 'module_access', 'storage': 'module_storage'}
     test('module for pages, ' + name, node,
-      args: ['--test-reporter=tap', '--no-warnings', '--experimental-websocket', files(file + '.test.mjs')],
+      args: ['--test-reporter=tap', '--no-warnings', files(file + '.test.mjs')],
       env: interop_env, depends: pipit, suite: ['interop', 'jetstream'], protocol: 'tap', timeout: 300)
     sdk_tests += file
   endforeach
   # Each landing repeats the tests of connections, logins and permissions, and each release all.
   foreach file : sdk_tests
     is_deep = file not in ['module', 'module_access', 'module_apps', 'module_outcomes', 'module_reconnect', 'module_storage']
-    test('newest client and Node, ' + file, node, args: files('with_newest.mjs', file + '.test.mjs'), env: interop_env,
+    test('newest client, ' + file, node, args: files('with_newest.mjs', file + '.test.mjs'), env: interop_env,
       depends: pipit, suite: ['interop', 'jetstream'] + (is_deep ? ['deep'] : []), protocol: 'tap', timeout: 300)
   endforeach
   foreach size, rooms : {'': '12', ', full size': '600'}

@@ -1,6 +1,6 @@
 // Permissions change while a page is open: renew(), and the option `askForSubjects`. The pages run in Node.
 //
-//   node --test-reporter=tap --experimental-websocket module_access.test.mjs
+//   node --test-reporter=tap module_access.test.mjs
 import { deepEqual, equal, match, ok, rejects } from "node:assert/strict";
 import { once } from "node:events";
 import { createServer } from "node:http";

@@ -1,6 +1,6 @@
 // What the module for pages offers beyond a chat, and how it holds on bad lines. The pages run in Node.
 //
-//   node --test-reporter=tap --experimental-websocket module_apps.test.mjs
+//   node --test-reporter=tap module_apps.test.mjs
 import { deepEqual, equal, match, ok, rejects, throws } from "node:assert/strict";
 import { describe, test } from "node:test";
 import { setTimeout as sleep } from "node:timers/promises";

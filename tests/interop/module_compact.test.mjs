@@ -1,6 +1,6 @@
 // compact() of the provider for Yjs: what it removes, what it must leave, and the back end of the manual.
 //
-//   node --test-reporter=tap --experimental-websocket module_compact.test.mjs
+//   node --test-reporter=tap module_compact.test.mjs
 import { build } from "esbuild";
 import { deepEqual, equal, ok, rejects } from "node:assert/strict";
 import { execFile } from "node:child_process";
@@ -354,7 +354,7 @@ describe("compact()", { concurrency: 4 }, () => {
     const outfile = join(world.hub.storeDirectory, "../documents.mjs"), module = here("../../server/package/page");
     await build({ stdin: { contents, resolveDir: here(".") }, outfile, bundle: true, format: "esm", nodePaths: [here("node_modules")],
                   alias: { "pipit-page": `${module}/pipit.js`, "pipit-page/yjs": `${module}/yjs/provider.js` } });
-    const { stdout, stderr } = await promisify(execFile)(process.execPath, ["--no-warnings", "--experimental-websocket", outfile],
+    const { stdout, stderr } = await promisify(execFile)(process.execPath, ["--no-warnings", outfile],
                                                          { env: { BACKEND_PASSWORD: "hidden" }, timeout: kTimeLimitMs });
     deepEqual([stdout, stderr, (await world.ask("$JS.API.STREAM.INFO.EDITS")).state.first_seq], ["Agenda\n", "", 2]);
   });

@@ -1,7 +1,7 @@
 // The browser SDK in Chromium: feeds that start at a time, commands with headers and deadlines, cached tokens, and errors that name
 // their cause.
 //
-//   node --test-reporter=tap --experimental-websocket module_dashboards.test.mjs
+//   node --test-reporter=tap module_dashboards.test.mjs
 import { deepEqual, equal, match, ok, rejects } from "node:assert/strict";
 import { readFileSync } from "node:fs";
 import { after, describe, test } from "node:test";

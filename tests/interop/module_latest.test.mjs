@@ -1,6 +1,6 @@
 // `Latest` agrees with the server after removals and outages, and loads on a link that is slower than the updates. The pages run in Node.
 //
-//   node --test-reporter=tap --experimental-websocket module_latest.test.mjs
+//   node --test-reporter=tap module_latest.test.mjs
 import { deepEqual, equal, match, ok } from "node:assert/strict";
 import { describe, test } from "node:test";
 import { headers } from "@nats-io/transport-node";

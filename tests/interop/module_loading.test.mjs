@@ -1,6 +1,6 @@
 // A feed or Latest that reports "loaded" lacks nothing, even if messages are overwritten during the load. The pages run in Node.
 //
-//   node --test-reporter=tap --experimental-websocket module_loading.test.mjs
+//   node --test-reporter=tap module_loading.test.mjs
 import { deepEqual, equal, match, ok } from "node:assert/strict";
 import { describe, test } from "node:test";
 import { eventually, kTimeLimitMs, within } from "./deadline.mjs";

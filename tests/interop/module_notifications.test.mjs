@@ -1,7 +1,7 @@
 // The notifications recipe of docs/APPS.md works as printed: its streams and permissions, its Python back end, and its page in Chromium.
 // Only the ports differ. `./dev` installs requirements.txt in build/clients.
 //
-//   node --test-reporter=tap --experimental-websocket module_notifications.test.mjs
+//   node --test-reporter=tap module_notifications.test.mjs
 import { deepEqual, equal, rejects } from "node:assert/strict";
 import { execFile } from "node:child_process";
 import { mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";

@@ -1,6 +1,6 @@
 // In Chromium, `follow` reports each gap, each `send` ends with the right outcome, and new permissions need no reconnect.
 //
-//   node --test-reporter=tap --experimental-websocket module_outcomes.test.mjs
+//   node --test-reporter=tap module_outcomes.test.mjs
 import { headers } from "@nats-io/nats-core";
 import { deepEqual, equal, match, ok } from "node:assert/strict";
 import { readdirSync, readFileSync } from "node:fs";

@@ -3,7 +3,7 @@
 // Whatever a page has shown as saved has to be in the document that a new reader opens, unless an editor has deleted it.
 // So does text that was typed while a login expired. After the last compaction, no new snapshot may reveal deleted text.
 //
-//   node --test-reporter=tap --experimental-websocket module_random.test.mjs [FIRST_SEED [LAST_SEED [STEPS]]]
+//   node --test-reporter=tap module_random.test.mjs [FIRST_SEED [LAST_SEED [STEPS]]]
 //
 // The seed decides the steps. How far the messages have come at each step is up to the machine.
 import { deepEqual, equal, ok } from "node:assert/strict";

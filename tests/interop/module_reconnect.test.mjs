@@ -1,6 +1,6 @@
 // The browser SDK after network changes, in duplicated tabs, and with wrong addresses. The pages run in Node.
 //
-//   node --test-reporter=tap --experimental-websocket module_reconnect.test.mjs
+//   node --test-reporter=tap module_reconnect.test.mjs
 import { deepEqual, equal, match, ok } from "node:assert/strict";
 import { once } from "node:events";
 import { readFileSync } from "node:fs";

@@ -1,6 +1,6 @@
 // The browser SDK in Vue's reactive state, and the manual's components during server-side rendering with React and Vue.
 //
-//   node --test-reporter=tap --experimental-websocket module_rendering.test.mjs
+//   node --test-reporter=tap module_rendering.test.mjs
 import { deepEqual, equal, rejects } from "node:assert/strict";
 import { readFileSync } from "node:fs";
 import { test } from "node:test";

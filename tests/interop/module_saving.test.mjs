@@ -1,6 +1,6 @@
 // What the provider for Yjs stores, and when: the queue of edits, `saved`, rights to many documents, and the cost of snapshots.
 //
-//   node --test-reporter=tap --experimental-websocket module_saving.test.mjs
+//   node --test-reporter=tap module_saving.test.mjs
 import { deepEqual, equal, match, ok } from "node:assert/strict";
 import { randomBytes, randomUUID } from "node:crypto";
 import { describe, test } from "node:test";

@@ -1,6 +1,6 @@
 // Chrome's large WebSocket messages on a link of 256 kbit/s, where each takes over a second. The pages run in Node.
 //
-//   node --test-reporter=tap --experimental-websocket module_slow_link.test.mjs
+//   node --test-reporter=tap module_slow_link.test.mjs
 import { deepEqual, equal, ok } from "node:assert/strict";
 import { randomBytes } from "node:crypto";
 import { describe, test } from "node:test";

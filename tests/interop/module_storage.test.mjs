@@ -1,6 +1,6 @@
 // Where the browser SDK keeps logins and unsent data by default: in Chromium, and in Node.
 //
-//   node --test-reporter=tap --experimental-websocket module_storage.test.mjs
+//   node --test-reporter=tap module_storage.test.mjs
 import { deepEqual, equal, match } from "node:assert/strict";
 import { after, test } from "node:test";
 import { Chromium } from "./chromium.mjs";

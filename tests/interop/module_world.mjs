@@ -1,4 +1,4 @@
-// Servers for one test of the package for pages, and pages that run in Node, which needs --experimental-websocket for them.
+// Servers for one test of the package for pages, and pages that run in Node.
 import { equal } from "node:assert/strict";
 import { mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";

@@ -1,6 +1,6 @@
 // The provider for Yjs, with the server of the manual. The pages run in Node; module_frameworks.test.mjs has real editors.
 //
-//   node --test-reporter=tap --experimental-websocket module_yjs.test.mjs
+//   node --test-reporter=tap module_yjs.test.mjs
 import { deepEqual, equal, match, ok, rejects } from "node:assert/strict";
 import { randomBytes } from "node:crypto";
 import { cpSync, rmSync } from "node:fs";

@@ -1,15 +1,11 @@
 // Holds every conversation as a test of node:test, with a broker of its own for all of one client.
 import { equal, ok, rejects } from "node:assert/strict";
-import { webcrypto } from "node:crypto";
 import { after, before, test } from "node:test";
 import { credsAuthenticator, nkeyAuthenticator } from "@nats-io/nats-core";
 import { Broker } from "./broker.mjs";
 import { conversation } from "./conversation.mjs";
 import { within } from "./deadline.mjs";
 import { credentials, keyOfJoe, operatorMode, seedOfAnn, seedOfJoe } from "./keys.mjs";
-
-// Node 18 has it, but not where the clients look for it.
-globalThis.crypto ??= webcrypto;
 
 export const reactors = Number(process.argv[2] ?? 1);
 

@@ -7,7 +7,7 @@ import { Objm } from "@nats-io/obj";
 import { ServiceError, Svcm } from "@nats-io/services";
 import { deepEqual, equal, match, ok } from "node:assert/strict";
 import { spawn, spawnSync } from "node:child_process";
-import { randomBytes, webcrypto } from "node:crypto";
+import { randomBytes } from "node:crypto";
 import { once } from "node:events";
 import { mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
@@ -18,7 +18,6 @@ import { fileURLToPath } from "node:url";
 import { WebSocket } from "ws";
 import { kTimeLimitMs, within } from "./deadline.mjs";
 
-globalThis.crypto ??= webcrypto;
 globalThis.WebSocket = WebSocket;
 const pages = fileURLToPath(new URL("../../docs/examples", import.meta.url));
 const folder = mkdtempSync(join(tmpdir(), "pipit-notes-"));

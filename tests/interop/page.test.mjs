@@ -10,7 +10,6 @@ import { jetstream, jetstreamManager } from "@nats-io/jetstream";
 import { connect } from "@nats-io/transport-node";
 import { deepEqual, equal, match, ok } from "node:assert/strict";
 import { execFileSync, spawn, spawnSync } from "node:child_process";
-import { webcrypto } from "node:crypto";
 import { once } from "node:events";
 import { writeFileSync } from "node:fs";
 import { createServer } from "node:net";
@@ -25,7 +24,6 @@ import { Chromium } from "./chromium.mjs";
 import { within } from "./deadline.mjs";
 import { drivePage } from "./page_driver.mjs";
 
-globalThis.crypto ??= webcrypto;
 const kEvil = `<img src=x onerror="document.title='taken'"> &"'\u202etxt.exe`;
 const broker = await Broker.start({ jetstream: true, http: true });
 const url = broker.monitorUrl;

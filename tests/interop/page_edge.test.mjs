@@ -6,7 +6,6 @@ import { jetstreamManager } from "@nats-io/jetstream";
 import { Kvm } from "@nats-io/kv";
 import { connect } from "@nats-io/transport-node";
 import { doesNotMatch, match, ok } from "node:assert/strict";
-import { webcrypto } from "node:crypto";
 import { once } from "node:events";
 import { connect as dial } from "node:net";
 import { after, test } from "node:test";
@@ -16,7 +15,6 @@ import { eventually, within } from "./deadline.mjs";
 import { Line } from "./line.mjs";
 import { drivePage } from "./page_driver.mjs";
 
-globalThis.crypto ??= webcrypto;
 const kMarkup = "<img/src=x>", patience = { timeout: 60_000 };
 const hub = await Broker.start({ jetstream: true, more: `server_name: "hub${kMarkup}"\nleafnodes { listen: "127.0.0.1:-1", no_advertise: true }` });
 const line = await Line.to(`ws://127.0.0.1:${await hub.portFor("leafnode connections")}`);

@@ -2,11 +2,9 @@
 // node:test follows every promise, which takes longer than the client and the broker together.
 import { jetstream, jetstreamManager } from "@nats-io/jetstream";
 import { connect } from "@nats-io/transport-node";
-import { webcrypto } from "node:crypto";
 import { isMainThread, parentPort, Worker, workerData } from "node:worker_threads";
 import { patience, publishAll } from "./streams.mjs";
 
-globalThis.crypto ??= webcrypto;
 const kReadAtOnce = 1000;
 const kAttempts = 10;  // the client waits no longer than 5 s for the next message of a batch
 

@@ -6,7 +6,6 @@ import * as core from "@nats-io/nats-core";
 import * as transport from "@nats-io/transport-node";
 import { deepEqual, equal, match, rejects } from "node:assert/strict";
 import { execFile, spawn } from "node:child_process";
-import { webcrypto } from "node:crypto";
 import { after, test } from "node:test";
 import { connect as dialTcp } from "node:net";
 import { connect as dialTls } from "node:tls";
@@ -19,7 +18,6 @@ import { eventually, within } from "./deadline.mjs";
 import { converse, reactors } from "./node_conversations.mjs";
 import { PageServer } from "./page_server.mjs";
 
-globalThis.crypto ??= webcrypto;
 const run = promisify(execFile);
 const certificates = new Certificates();
 after(() => certificates.remove());

@@ -5,7 +5,6 @@
 import { wsconnect } from "@nats-io/nats-core";
 import { equal } from "node:assert/strict";
 import { spawn } from "node:child_process";
-import { webcrypto } from "node:crypto";
 import { once } from "node:events";
 import { connect } from "node:net";
 import { createInterface } from "node:readline";
@@ -15,7 +14,6 @@ import { WebSocket } from "ws";
 import { Chromium } from "./chromium.mjs";
 import { within } from "./deadline.mjs";
 
-globalThis.crypto ??= webcrypto;
 globalThis.WebSocket = WebSocket;
 const page = fileURLToPath(new URL("../../docs/examples/hello.html", import.meta.url));
 const program = spawn(process.env.WEB_PORT, ["0", page], { stdio: ["pipe", "pipe", "inherit"] });

@@ -1,5 +1,5 @@
-// Runs a test of the browser SDK under a current Node, with the newest official client that the SDK accepts.
-// Without this program, tests use the oldest one. `./dev check` installs both into build/newest.
+// Runs a test of the browser SDK with the newest official client that the SDK accepts.
+// Without this program, tests use the oldest one. `./dev check` installs the newest into build/newest.
 //
 //   node with_newest.mjs TEST_FILE
 import { equal } from "node:assert/strict";
@@ -14,7 +14,7 @@ const kClient = "@nats-io/nats-core", kModules = here("../../build/newest/node_m
 equal(`^${manifestOf(here(`node_modules/${kClient}`)).version}`, manifestOf(here("../../server/package/page")).peerDependencies[kClient],
       "the other tests must use the oldest client that the SDK accepts");
 console.log(`# ${kClient} ${manifestOf(`${kModules}/${kClient}`).version}`);
-const { status, error } = spawnSync(`${kModules}/.bin/node`, ["--test-reporter=tap", "--no-warnings", ...process.argv.slice(2)],
+const { status, error } = spawnSync(process.execPath, ["--test-reporter=tap", "--no-warnings", ...process.argv.slice(2)],
                                     { stdio: "inherit", env: { ...process.env, CLIENT_MODULES: kModules } });
 if (error) throw error;
 process.exitCode = status ?? 1;

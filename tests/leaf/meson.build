@@ -21,14 +21,14 @@ test('ways to a hub', python, args: [files('ways_test.py'), pipit], env: python_
   protocol: 'tap', timeout: 240)
 if tls_found
   slow_lookup = shared_module('slow_lookup', 'slow_lookup.c', name_prefix: '', dependencies: dependency('dl'),
-    override_options: ['c_std=gnu11'])
+    override_options: ['c_std=gnu2x'])
   test('address of a hub', python, args: [files('hub_address_test.py'), pipit], depends: slow_lookup,
     env: python_env + (sanitized ? {} : {'SLOW_LOOKUP': slow_lookup.full_path()}), suite: 'process', protocol: 'tap',
     timeout: 120)
 endif
 if tls_found and not sanitized
   two_addresses = shared_module('two_addresses', 'two_addresses.c', name_prefix: '', dependencies: dependency('dl'),
-    override_options: ['c_std=gnu11'])
+    override_options: ['c_std=gnu2x'])
   retrying_client = executable('retrying_client', 'retrying_client.cc', dependencies: server, override_options: light)
   test('next address of a name', python, args: [files('next_address_test.py'), pipit],
     env: python_env + {'TWO_ADDRESSES': two_addresses.full_path(), 'CLIENT': retrying_client.full_path()},

@@ -23,7 +23,7 @@ foreach name, what : {
 endforeach
 if cxx.has_function('__libc_malloc')
   heap_probe = shared_module('heap_probe', 'heap_probe.c', name_prefix: '', dependencies: threads,
-    override_options: ['c_std=gnu11'])
+    override_options: ['c_std=gnu2x'])
   test('memory, a year of churn', python, args: [files('year_test.py'), pipit], env: python_env,
     depends: heap_probe, suite: 'torture', protocol: 'tap', timeout: 200)
 endif

@@ -16,7 +16,7 @@ if get_option('mqtt').allowed()
     suite: 'process', protocol: 'tap', timeout: 120)
 endif
 if not sanitized
-  faults = shared_module('faults', 'faults.c', name_prefix: '', override_options: ['c_std=gnu11', 'optimization=0'])
+  faults = shared_module('faults', 'faults.c', name_prefix: '', override_options: ['c_std=gnu2x', 'optimization=0'])
   test('hangs and crashes', python, args: [files('incidents_test.py'), pipit, faults], env: python_env,
     suite: 'process', protocol: 'tap', timeout: 300)
   test('protected mode during a hang', python, args: [files('protected_standby_test.py'), pipit, faults], env: python_env,

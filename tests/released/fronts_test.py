@@ -120,7 +120,7 @@ def run_page(name, server):
     bundle = server.folder / "page.mjs"
     run(packages / ".bin/esbuild", HERE / name, "--bundle", "--format=esm", f"--outfile={bundle}",
         *(f"--alias:{entry}={module / file}" for entry, file in entries.items()))
-    run(sys.argv[2], "--no-warnings", "--experimental-websocket", bundle,
+    run(sys.argv[2], "--no-warnings", bundle,
         f"ws://127.0.0.1:{server.port('websocket clients')}", token("cy")["auth_token"])
 
 

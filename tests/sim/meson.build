@@ -9,7 +9,7 @@ endforeach
 if not sanitized
   add_languages('c', native: false)
   disk_journal = shared_module('disk_journal', 'disk_journal.c', name_prefix: '', include_directories: build_root,
-    dependencies: dependency('dl'), override_options: ['c_std=gnu11'])
+    dependencies: dependency('dl'), override_options: ['c_std=gnu2x'])
   power_cut = executable('power_cut', 'power_cut.cc', include_directories: build_root, dependencies: [sim_disk],
     override_options: brisk)
 endif

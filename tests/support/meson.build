@@ -17,5 +17,5 @@ endif
 if not sanitized and not windows
   add_languages('c', native: false)
   sync_gate = shared_module('sync_gate', 'sync_gate.c', name_prefix: '',
-    dependencies: dependency('dl'), override_options: ['c_std=gnu11'])
+    dependencies: dependency('dl'), override_options: ['c_std=gnu2x'])
 endif

@@ -35,7 +35,7 @@ class Browser:
                        env=os.environ | {"NODE_PATH": str(NODE_MODULES)}, check=True)
         trust = {"NODE_EXTRA_CA_CERTS": str(server_tls()["ca_file"])} if world.has_tls else {}
         # Without --liftoff-only, optimising Node's HTTP parser takes more CPU time than the pages.
-        self._process = subprocess.Popen(["node", "--experimental-websocket", "--liftoff-only", program], text=True,
+        self._process = subprocess.Popen(["node", "--liftoff-only", program], text=True,
                                          stdin=subprocess.PIPE, stdout=subprocess.PIPE, env=os.environ | trust)
         check(self._process.stdout and self._process.stdout.readline(), "Node did not start; see output.log")
         threading.Thread(target=self._read_events, daemon=True).start()

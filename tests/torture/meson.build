@@ -45,7 +45,7 @@ if not sanitized
     args: [files('hanging_disk_test.py'), pipit, sync_gate], env: torture_env,
     suite: 'torture', protocol: 'tap', timeout: 180)
   machine = shared_module('machine', 'machine.c', name_prefix: '',
-    dependencies: dependency('dl'), override_options: ['c_std=gnu11'])
+    dependencies: dependency('dl'), override_options: ['c_std=gnu2x'])
   test('torture, an odd machine', python,
     args: [files('odd_machine_test.py'), pipit, machine], env: torture_env,
     suite: 'torture', protocol: 'tap', timeout: 120)
@@ -61,25 +61,25 @@ if not sanitized
       suite: 'torture', protocol: 'tap', timeout: 180)
   endif
   read_only = shared_module('read_only', 'read_only.c', name_prefix: '',
-    dependencies: dependency('dl'), override_options: ['c_std=gnu11'])
+    dependencies: dependency('dl'), override_options: ['c_std=gnu2x'])
   test('torture, a disk that turns read-only', python, args: [files('read_only_disk_test.py'), pipit],
     depends: read_only, env: torture_env + {'READ_ONLY_SO': read_only.full_path()},
     suite: ['torture', 'genuine'], protocol: 'tap', timeout: 180)
   cold_disk = shared_module('cold_disk', 'cold_disk.c', name_prefix: '',
-    dependencies: dependency('dl'), override_options: ['c_std=gnu11'])
+    dependencies: dependency('dl'), override_options: ['c_std=gnu2x'])
   test('torture, reactors beside a cold disk', python, args: [files('cold_disk_test.py'), pipit, cold_disk],
     env: torture_env, suite: 'torture', protocol: 'tap', timeout: 180)
   failing_reads = shared_module('failing_reads', 'failing_reads.c', name_prefix: '',
-    dependencies: dependency('dl'), override_options: ['c_std=gnu11'])
+    dependencies: dependency('dl'), override_options: ['c_std=gnu2x'])
   test('torture, a disk that fails reads', python, args: [files('failing_reads_test.py'), pipit],
     depends: failing_reads, env: torture_env + {'FAILING_READS_SO': failing_reads.full_path()},
     suite: ['torture', 'genuine'], protocol: 'tap', timeout: 300)
   late_locks = shared_module('late_locks', 'late_locks.c', name_prefix: '',
-    dependencies: [dependency('dl'), threads], override_options: ['c_std=gnu11'])
+    dependencies: [dependency('dl'), threads], override_options: ['c_std=gnu2x'])
   test('torture, wake-ups after a commit', python, args: [files('wake_ups_test.py'), pipit, late_locks],
     env: torture_env, suite: 'torture', protocol: 'tap', timeout: 120)
   shared_module('late_threads', 'late_threads.c', name_prefix: '',
-    dependencies: [dependency('dl'), threads], override_options: ['c_std=gnu11'])
+    dependencies: [dependency('dl'), threads], override_options: ['c_std=gnu2x'])
 endif
 foreach seconds, tier : get_option('jetstream') ? {'15': [], '60': ['deep']} : {}
   test(f'torture, a bad line to the hub for @seconds@ s', python, args: [files('bad_line_test.py'), pipit, seconds],

@@ -5,6 +5,7 @@ for it, with security updates.
 """
 import shutil
 from dataclasses import dataclass
+from pathlib import Path
 
 from server.package.dist import debian_archive, sysroot
 from server.package.dist.commands import ROOT, output_of
@@ -39,7 +40,8 @@ OPTIONS = ("--buildtype=release", "-Dstatic_broker=true", "-Ddefault_library=sta
 
 def linked_packages() -> list[str]:
     """The packages whose code ends up in the broker."""
-    gcc = output_of("g++", "-dumpversion").strip()  # this machine's clang may not compile a newer libstdc++
+    # The version that clang uses on this machine; it may not compile a newer libstdc++.
+    gcc = Path(output_of("clang++", "-print-libgcc-file-name").strip()).parent.name
     return [*LIBRARIES, f"libgcc-{gcc}-dev", f"libstdc++-{gcc}-dev"]
 
 

@@ -1,5 +1,5 @@
 # A C program that uses the installed libpipit-c, without a C++ compiler.
-cmake_minimum_required(VERSION 3.16)
+cmake_minimum_required(VERSION 4.4)
 project(jobs C)
 find_package(pipit REQUIRED)
 add_executable(jobs jobs.c)

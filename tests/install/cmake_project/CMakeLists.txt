@@ -1,5 +1,5 @@
 # A program that uses the installed Pipit.
-cmake_minimum_required(VERSION 3.16)
+cmake_minimum_required(VERSION 4.4)
 project(consumer CXX)
 # Programs that ask for an earlier version find this one.
 find_package(pipit 0.1 REQUIRED)

@@ -1,5 +1,5 @@
 # A C++ and a C program that take Pipit's source by FetchContent.
-cmake_minimum_required(VERSION 3.16)
+cmake_minimum_required(VERSION 4.4)
 project(consumer C CXX)
 include(FetchContent)
 FetchContent_Declare(pipit GIT_REPOSITORY "${PIPIT_REPOSITORY}" GIT_TAG main)

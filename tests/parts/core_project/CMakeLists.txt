@@ -1,5 +1,5 @@
 # A program that takes only Pipit's core from a git repository.
-cmake_minimum_required(VERSION 3.16)
+cmake_minimum_required(VERSION 4.4)
 project(pages CXX)
 include(FetchContent)
 set(PIPIT_PARTS "")

@@ -1,4 +1,4 @@
-cmake_minimum_required(VERSION 3.16)
+cmake_minimum_required(VERSION 4.4)
 project(both_ways CXX)
 find_package(pipit REQUIRED CONFIG)
 add_executable(both_ways both_ways.cc)
