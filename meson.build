@@ -6,8 +6,9 @@ project('pipit', 'cpp',
                     'pkgconfig.relocatable=true'])
 
 cxx = meson.get_compiler('cpp')
-# The sources are C++23, and the public headers C++20. Debian 12's meson has no `cpp_std` for C++23.
-cpp_standard = cxx.first_supported_argument('-std=c++23', '-std=c++2b')
+# The sources are C++23, and the public headers C++20. Debian 12's meson has no `cpp_std` for C++23,
+# and warns of the spelling with one dash.
+cpp_standard = cxx.first_supported_argument('--std=c++23', '--std=c++2b')
 assert(cpp_standard != [], 'Pipit needs a C++23 compiler')
 add_project_arguments(cpp_standard, language: 'cpp')
 if cxx.get_id() == 'clang' and cxx.version().version_compare('<15')
@@ -127,7 +128,7 @@ libuv = dependency(static_broker ? ['libuv-static', 'libuv'] : 'libuv', version:
 unused = dependency('', required: false)
 simdjson = has_part['jetstream'] ? dependency('simdjson', version: '>=3.0', required: false, kwargs: linked) : unused
 if has_part['jetstream'] and not simdjson.found()
-  error('Pipit needs simdjson 3.0 or newer. Where the system has none or an older one, as Ubuntu 22.04 has, build it ' +
+  error('Pipit needs simdjson 3.0 or newer. Where the system has none or an older one, build it ' +
         'from https://github.com/simdjson/simdjson, and name the folder of its simdjson.pc in PKG_CONFIG_PATH.')
 endif
 xxhash = dependency('libxxhash', kwargs: linked)

@@ -1,6 +1,7 @@
 # Each is a program as an embedder writes it: public headers only. tests/examples runs them.
 # Without the tests they are built only by name, as `./dev demo` does.
 examples = {}
+example_args = ['--std=c++20']  # all that the public headers need
 example_needs = {'hello_embed': [], 'hello_short': [], 'game_loop': [], 'slow_storage': [], 'uv_host': [libuv]}
 if not windows
   example_needs += {'web_port': []}
@@ -15,9 +16,10 @@ if get_option('jetstream')
   endif
 endif
 foreach name, needs : example_needs
-  examples += {name: executable(name, name + '.cc', dependencies: [server] + needs, cpp_args: coroutine_args,
-    build_by_default: get_option('tests'))}
+  examples += {name: executable(name, name + '.cc', dependencies: [server] + needs,
+    cpp_args: example_args + coroutine_args, build_by_default: get_option('tests'))}
 endforeach
 if has_part['http'] and not windows
-  examples += {'floe': executable('floe', 'floe/floe.cc', dependencies: server, build_by_default: get_option('tests'))}
+  examples += {'floe': executable('floe', 'floe/floe.cc', dependencies: server, cpp_args: example_args,
+    build_by_default: get_option('tests'))}
 endif

@@ -23,7 +23,7 @@ import { PageServer } from "./page_server.mjs";
 import { patience } from "./streams.mjs";
 import { readInOrder, shareWork } from "./workers.mjs";
 
-globalThis.WebSocket ??= WebSocket;
+globalThis.WebSocket = WebSocket;
 const kObject = 20 << 20;  // bytes
 const kInPage = 2 << 20;
 const reactors = Number(process.argv[2] ?? 1);

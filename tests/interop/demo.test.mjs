@@ -17,7 +17,7 @@ import { Chromium } from "./chromium.mjs";
 import { kTimeLimitMs, within } from "./deadline.mjs";
 import { examples, here, kFirstScript, root, startDemo } from "./demo_copy.mjs";
 
-globalThis.WebSocket ??= WebSocket;
+globalThis.WebSocket = WebSocket;
 const pictures = process.env.PICTURES;
 let demo = startDemo("demo", process.env.FLOE);
 const chromium = await Chromium.start();

@@ -111,7 +111,7 @@ def follow_the_readme() -> None:
         run(*inside(test, beside))
         run(*inside(hello, beside))
         with serving(demo, "Ctrl-C ends all examples", beside):
-            run(*inside("cd docs/examples; node --experimental-websocket --input-type=module --eval "
+            run(*inside("PATH=$PWD/build/node/node_modules/.bin:$PATH; cd docs/examples; node --input-type=module --eval "
                         + shlex.quote(OFFICIAL_CLIENT), beside))
 
 

@@ -27,7 +27,7 @@ def main(build: Path, clang: list[str]) -> int:
         for unit in units:
             command = shlex.split(unit["command"].partition(" -MD ")[0])
             if clang:
-                defined = tuple(word for word in command if word.startswith(("-D", "-std=")))
+                defined = tuple(word for word in command if word.startswith(("-D", "--std=")))
                 if defined not in precompiled:
                     precompiled[defined] = f"{folder}/{len(precompiled)}.pch"
                     subprocess.run([*clang, *defined, "-fpch-instantiate-templates", "-x", "c++-header",

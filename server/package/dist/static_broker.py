@@ -9,7 +9,7 @@ from pathlib import Path
 
 from server.package.dist import debian_archive, sysroot
 from server.package.dist.commands import ROOT, output_of
-from server.package.dist.toolchain import Toolchain
+from server.package.dist.toolchain import CLANG, CLANGXX, Toolchain
 
 
 @dataclass(frozen=True)
@@ -41,7 +41,7 @@ OPTIONS = ("--buildtype=release", "-Dstatic_broker=true", "-Ddefault_library=sta
 def linked_packages() -> list[str]:
     """The packages whose code ends up in the broker."""
     # The version that clang uses on this machine; it may not compile a newer libstdc++.
-    gcc = Path(output_of("clang++", "-print-libgcc-file-name").strip()).parent.name
+    gcc = Path(output_of(CLANGXX, "-print-libgcc-file-name").strip()).parent.name
     return [*LIBRARIES, f"libgcc-{gcc}-dev", f"libstdc++-{gcc}-dev"]
 
 
@@ -52,7 +52,7 @@ def toolchain(name: str) -> Toolchain:
     flags = [f"--target={cpu.triple}", f"--sysroot={folder}/root", *cpu.flags, *HARDENING]
     link_args = ["-fuse-ld=lld", cpu.link, "-Wl,-z,relro,-z,now",
                  "-Wl,--whole-archive,-lname_lookup,--no-whole-archive"]
-    tools = Toolchain(folder, "linux", cpu.family, [*cache, "clang", *flags], [*cache, "clang++", *flags], ["llvm-ar"],
+    tools = Toolchain(folder, "linux", cpu.family, [*cache, CLANG, *flags], [*cache, CLANGXX, *flags], ["llvm-ar"],
                       link_args, libdir=f"usr/lib/{cpu.triple}")
     sysroot.update(tools, cpu.architecture, debian_archive.versions(cpu.architecture, [*linked_packages(), "doctest-dev"]))
     return tools

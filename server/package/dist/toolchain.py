@@ -8,6 +8,8 @@ from pathlib import Path
 
 from server.package.dist.commands import JOBS, ROOT, run
 
+# Debian 12's default clang cannot compile the libstdc++ of Debian 13 as C++23.
+CLANG, CLANGXX = "clang-19", "clang++-19"
 UNITY = ("-Dunity=on", "-Dunity_size=100", "-Db_pch=false", "-Dbenchmarks=false")
 
 
