@@ -60,9 +60,10 @@ class Image:
         with tarfile.open(archive) as saved:
             [self.manifest] = json.load(saved.extractfile("manifest.json"))
             self.config = json.load(saved.extractfile(self.manifest["Config"]))["config"]
-            for layer in self.manifest["Layers"]:
-                with tarfile.open(fileobj=saved.extractfile(layer)) as files:
-                    files.extractall(self.files)
+            self.files.mkdir()
+            for layer in self.manifest["Layers"]:  # tarfile would change the permissions of /tmp
+                subprocess.run(["tar", "--extract", "--same-permissions", "--directory", self.files],
+                               input=saved.extractfile(layer).read(), check=True)
         libraries = [] if build.cpu_of_static_program(broker) else ["/lib", "/lib64", "/usr/lib"]
         self.mounts = {path: path for path in libraries if os.path.exists(path)}
         self.mounts["/etc/hosts"] = self.file("127.0.0.1 localhost\n")
