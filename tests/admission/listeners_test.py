@@ -241,7 +241,7 @@ def a_reload_renews_certificates_and_applies_pins(kind):
         broker.server.wait_log("Reloaded server configuration")
         equal(server_name(), "renewed")
         wait_until(lambda: not leaving.flush())
-        check(staying.flush(), "the reload closes a client that is still allowed")
+        check(staying.flush(), "the reload closes a client that is still allowed:", staying.why_closed)
 
 
 @case(*KINDS)

@@ -121,6 +121,10 @@ class SocketVisitor(Visitor):
             yield
         except (ConnectionError, ssl.SSLError) as error:
             self.is_open, self.why_closed = False, repr(error)
+            # After a failed write, Python 3.15 leaves the error in OpenSSL's queue, and reports it for the thread's next
+            # connection too. A rejected list of ciphers clears the queue.
+            with contextlib.suppress(ssl.SSLError):
+                ssl.SSLContext(ssl.PROTOCOL_TLS_CLIENT).set_ciphers("")
 
     def open_stream(self, *headers: str) -> socket.socket | WebSocket:
         self.line = self.route.connect()

@@ -131,10 +131,12 @@ def case_what_is_unknown_opens_no_listener() -> None:
 
 
 def case_cafile_gives_the_chain_and_trusts_the_clients_that_mosquitto_trusts() -> None:
-    def issue(name: str, issuer: str = "", extension: str = "keyUsage=keyCertSign") -> str:
+    def issue(name: str, issuer: str = "", is_authority: bool = True) -> str:
+        extensions = ["keyUsage=keyCertSign"] if is_authority else ["subjectAltName=DNS:localhost", "basicConstraints=CA:FALSE"]
         signer = ["-CA", f"{issuer}.pem", "-CAkey", f"{issuer}.key"] if issuer else []
         subprocess.run(["openssl", "req", "-x509", "-newkey", "ec", "-pkeyopt", "ec_paramgen_curve:P-256", "-nodes", "-subj",
-                        f"/CN={name}", "-addext", extension, "-keyout", f"{name}.key", "-out", f"{name}.pem", *signer],
+                        f"/CN={name}", "-keyout", f"{name}.key", "-out", f"{name}.pem", *signer,
+                        *(word for extension in extensions for word in ("-addext", extension))],
                        cwd=folder, check=True, capture_output=True)  # fmt: skip
         return Path(folder, f"{name}.pem").read_text()
 
@@ -156,7 +158,7 @@ def case_cafile_gives_the_chain_and_trusts_the_clients_that_mosquitto_trusts() -
         issue("root")
         chain, home = issue("public", "root"), issue("home")
         for name, issuer in (("server", "public"), ("stranger", "public"), ("lamp", "home")):
-            issue(name, issuer, "subjectAltName=DNS:localhost")
+            issue(name, issuer, is_authority=False)
         own = f"certfile {folder}/server.pem\nkeyfile {folder}/server.key\n"
         imported = Imported(f"{OPEN}{own}cafile @/chain\nlistener 0 @/b\n{own}cafile @/both\nrequire_certificate true\n"
                             f"listener 0 @/c\n{own}cafile @/chain\nrequire_certificate true\n",

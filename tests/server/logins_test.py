@@ -195,8 +195,8 @@ def secure(port, name, **connect):
 
 
 def test_certificates_name_users():
-    certificate("ca", "/CN=authority")
-    certificate("server", "/CN=server", "subjectAltName=DNS:localhost")
+    certificate("ca", "/CN=authority", "keyUsage=keyCertSign")
+    certificate("server", "/CN=server", "subjectAltName=DNS:localhost", "basicConstraints=CA:FALSE")
     for number, (subject, others, _) in enumerate(CERTIFICATES):
         certificate(f"client{number}", subject, f"subjectAltName={others}")
     equal(told_alike(SERVERS, mapped), [name for _, _, name in CERTIFICATES] +

@@ -18,7 +18,8 @@ class Authority:
 
     def __init__(self, folder: Path, name: str = "authority") -> None:
         self.folder, self.base = folder, folder / name
-        _openssl("req", "-x509", *self._new_key(self.base), "-out", f"{self.base}.pem", "-days", 2, "-subj", f"/CN={name}")
+        _openssl("req", "-x509", *self._new_key(self.base), "-out", f"{self.base}.pem", "-days", 2, "-subj", f"/CN={name}",
+                 "-addext", "keyUsage=keyCertSign,cRLSign,digitalSignature")
         self.file = f"{self.base}.pem"
 
     @staticmethod
