@@ -213,7 +213,7 @@ endforeach
 
 config = configuration_data()
 config.set_quoted('PIPIT_VERSION', meson.project_version())
-config.set_quoted('PIPIT_NATS_VERSION', '2.15.3')
+config.set_quoted('PIPIT_NATS_VERSION', '2.15.4')
 config.set10('PIPIT_WEBSOCKET', get_option('websocket'))
 config.set10('PIPIT_WS_FAST_LANE', get_option('ws_fast_lane'))
 config.set10('PIPIT_DEFLATE', zlib.found())

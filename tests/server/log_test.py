@@ -53,7 +53,7 @@ def start_sequence():
                     'websocket { listen: "127.0.0.1:-1", no_tls: true }\n') as server:
         server.wait_log(
             rf"\A(\[{server.pid}\] {STAMP} )\[INF\] Starting pipit\n"
-            r".*\[INF\]   Version:  2\.15\.3\b.*\n"
+            r".*\[INF\]   Version:  2\.15\.4\b.*\n"
             r".*\[INF\]   Git:      \[.*\]\n"
             r".*\[INF\]   Name:     one\n"
             r".*\[INF\]   ID:       N[A-Z2-7]{55}\n"

@@ -55,7 +55,7 @@ def a_plain_request(server):
     check(status(head) == "HTTP/1.1 200 OK", head)
     check(f"\r\nContent-Length: {len(body.encode())}" in head, head)
     check("\r\nConnection: close" in head, head)
-    check(json.loads(body)["version"] == "2.15.3")
+    check(json.loads(body)["version"] == "2.15.4")
 
 
 def a_head_in_pieces(server):

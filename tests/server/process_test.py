@@ -55,11 +55,11 @@ def configured(text, **more):
 def version_by_name():
     code, out, err = run("-v")
     equal((code, err), (0, ""))
-    check(re.fullmatch(r"pipit: v\d+\.\d+\.\d+ \(nats 2\.15\.3\)\n", out), out)
+    check(re.fullmatch(r"pipit: v\d+\.\d+\.\d+ \(nats 2\.15\.4\)\n", out), out)
     with pipit(name="nats-server") as server:
         program = str(server.folder / "nats-server")
         for arg in ("-v", "--version", "version"):
-            equal(run(arg, program=program), (0, "nats-server: v2.15.3\n", ""))
+            equal(run(arg, program=program), (0, "nats-server: v2.15.4\n", ""))
         server.wait_log(r"Starting nats-server\n")
 
 
