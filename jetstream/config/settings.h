@@ -51,7 +51,8 @@ struct Settings {
     return std::map<std::string, AccountLimits>();
   };
   std::string domain;
-  bool ack_fc_v2 = false;  // consumers use the long format of ack_subject.h
+  // Consumers use the long format of ack_subject.h. A reload changes it for all accounts.
+  std::shared_ptr<std::atomic<bool>> ack_fc_v2 = std::make_shared<std::atomic<bool>>(false);
   std::string server_name, server_id, server_version;
   std::string folder;  // of JetStream; the store lies in one of its own there
   bool sync_always = true;

@@ -13,7 +13,7 @@ void ConsumerSubscriptions::open(Host* host, const Settings& settings, const Str
                                 : host->subscribe_locally(subject, receiver_));
   };
   const bool is_internal = is_servers_own(stream.config);
-  const bool is_long = settings.ack_fc_v2 && !is_internal;
+  const bool is_long = *settings.ack_fc_v2 && !is_internal;
   scope_ = ack_scope(settings.domain, settings.account);
   stream_tokens_ = is_long ? scope_ + stream.name() : stream.name();
   subscribe(kPullPrefix, stream.name() + ".*", true);

@@ -31,6 +31,7 @@ struct ConfigValue {
 
   Type type = Type::null;
   bool boolean = false;
+  bool is_from_variable = false;  // written as $NAME
   union {
     int64_t integer = 0;
     double real;

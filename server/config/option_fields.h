@@ -122,7 +122,8 @@ inline constexpr auto kTableFor<Authorization> = all<Authorization>(
     taken("users", &Authorization::users), taken("no_auth_user", &Authorization::no_auth_user),
     taken("openid", &Authorization::openid),
     taken("proxy_required", &Authorization::proxy_required),
-    taken("default_permissions", &Authorization::default_permissions));
+    taken("default_permissions", &Authorization::default_permissions),
+    taken("require_login", &Authorization::require_login));
 
 template <>
 inline constexpr auto kTableFor<TlsCertificate> = all<TlsCertificate>(
@@ -151,7 +152,7 @@ inline constexpr auto kTableFor<WebsocketOptions> = all<WebsocketOptions>(
     refused("advertise", &WebsocketOptions::advertise), switched("tls", &WebsocketOptions::tls),
     refused("no_tls", &WebsocketOptions::no_tls),
     refused("same_origin", &WebsocketOptions::same_origin),
-    refused("allowed_origins", &WebsocketOptions::allowed_origins),
+    taken("allowed_origins", &WebsocketOptions::allowed_origins),
     refused("handshake_timeout", &WebsocketOptions::handshake_timeout_ns),
     refused("compression", &WebsocketOptions::compression),
     refused("authorization", &WebsocketOptions::authorization),
@@ -349,7 +350,8 @@ inline constexpr auto kTableFor<LeafnodeOptions> = all<LeafnodeOptions>(
     taken("compression", &LeafnodeOptions::compression),
     taken("trust_sender_header", &LeafnodeOptions::trust_sender_header),
     taken("rooms", &LeafnodeOptions::rooms),
-    taken("write_timeout", &LeafnodeOptions::write_timeout));
+    taken("write_timeout", &LeafnodeOptions::write_timeout),
+    taken("require_login", &LeafnodeOptions::require_login));
 
 template <>
 inline constexpr auto kTableFor<MqttLogin> = all<MqttLogin>(taken("name", &MqttLogin::name),

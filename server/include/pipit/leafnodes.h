@@ -162,6 +162,8 @@ struct LeafnodeOptions {
   bool trust_sender_header = false;  // Pipit-User stays in messages of leaf nodes that connect
   bool rooms = false;                // this hub is also a front-end server: see LeafRemote::rooms
   WriteTimeout write_timeout = WriteTimeout::standard;  // of links in both directions
+  // Only `users` may log in, even if the list is empty. `users: []` in a configuration sets it.
+  bool require_login = false;
   bool operator==(const LeafnodeOptions&) const = default;
 };
 

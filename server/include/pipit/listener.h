@@ -32,12 +32,15 @@ class OptionalBool {
 enum class AddressFamily : uint8_t { any, ipv4, ipv6 };
 
 // Subjects that a user may use, with wildcards: "orders.*", "orders.>". `deny` takes precedence
-// over `allow`. If `allow` is empty, everything is allowed that `deny` does not match. For
-// subscriptions, "orders.> workers" means: only as a member of the queue group "workers", whose
-// name may have wildcards, too.
+// over `allow`. If `allow` is empty, everything is allowed that `deny` does not match; but see
+// LoginAnswer::accept(). For subscriptions, "orders.> workers" means: only as a member of the queue
+// group "workers", whose name may have wildcards, too.
 struct SubjectPermissions {
   std::vector<std::string> allow = {};
   std::vector<std::string> deny = {};
+
+  static SubjectPermissions everything() { return {{">"}, {}}; }
+  static SubjectPermissions nothing() { return {{}, {">"}}; }
   bool operator==(const SubjectPermissions&) const = default;
 };
 
@@ -52,10 +55,18 @@ struct Permissions {
   int64_t responses_expire_ns = 120 * kNsPerSecond;  // time for these replies; negative: no limit
   // The subjects to which the user may make the server or a service send: reply subjects, MQTT
   // response topics, delivery subjects of consumers, destinations of traces and schedules. Empty:
-  // all, except for a visitor: see User::visitor. A user with such a list creates only ephemeral
-  // consumers, and uses only its own.
+  // those to which it may publish, and the inboxes ("_INBOX...") to which it may subscribe; for a
+  // visitor, see User::visitor. A user with such a list creates only ephemeral consumers, and uses
+  // only its own.
   std::vector<std::string> reply = {};
   int64_t max_consumers = 20;  // that a user with `reply` may have at a time
+
+  static Permissions everything() {
+    return {SubjectPermissions::everything(), SubjectPermissions::everything()};
+  }
+  static Permissions nothing() {
+    return {SubjectPermissions::nothing(), SubjectPermissions::nothing()};
+  }
   bool operator==(const Permissions&) const = default;
 };
 
@@ -134,7 +145,8 @@ struct Authorization {
   std::string token = {};
   int64_t timeout_ns = 0;        // time for a login; 0: the default, 2 s
   std::vector<User> users = {};  // only in Options::authorization; they may log in on every port
-  // The name of one of `users`: clients without credentials log in as this user.
+  // The name of one of `users`: clients without credentials log in as this user. If it has no
+  // password, it cannot log in on ports whose no_auth_user it is not.
   std::string no_auth_user = {};
   std::vector<OpenIdProvider> openid = {};  // only in Options::authorization
   // Only in Options::authorization: clients with the single password or token may only connect
@@ -143,8 +155,12 @@ struct Authorization {
   // Only in Options::authorization: for users of Options::on_login in the global account that have no
   // permissions. AccountOptions::default_permissions take precedence.
   Permissions default_permissions = {};
+  // Clients need a login even if this block has none, so that empty `users` admit nobody instead of
+  // everybody. Set it if `users` come from a database. `users: []` in a configuration sets it.
+  bool require_login = false;
 
-  bool required() const {
+  bool required() const { return require_login || has_logins(); }
+  bool has_logins() const {
     return !user.empty() || !password.empty() || !token.empty() || !users.empty() ||
            !no_auth_user.empty() || !openid.empty();
   }

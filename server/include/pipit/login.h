@@ -5,6 +5,7 @@
 //     if (!session) return answer.refuse("no such session");
 //     User user;
 //     user.name = session->user;
+//     user.permissions.publish = SubjectPermissions::nothing();
 //     user.permissions.subscribe.allow = {"news.>"};
 //     (void)answer.accept(user);
 //   };
@@ -64,8 +65,12 @@ class PIPIT_API LoginAnswer {
   // Accepts the client as `user`. All fields apply except `password` and `nkey`, so
   // `connection_types` and `proxy_required` may still refuse the client. A user without permissions
   // gets the default permissions of its account, and must log in again if a reload changes them.
+  // Otherwise both `allow` lists must name a subject, so that a list that happens to be empty does
+  // not allow everything: use SubjectPermissions::everything() or nothing(). A list may be empty if
+  // its `deny` has ">", and that of `publish` also if `max_responses` is set.
   // `expires_ns`: the Unix time at which the client is disconnected; 0: never.
-  // Errc::invalid_argument: `user` is not valid, and the client still waits for an answer.
+  // Errc::invalid_argument: `user` is not valid, which is also logged. The client still waits for an
+  // answer.
   // Errc::closed: the login was answered before, or the client has left.
   Result<void> accept(const User& user, int64_t expires_ns = 0) const noexcept;
   // Refuses the client. `reason` appears in the log and in the client's ConnectionEvents; the client
@@ -75,6 +80,7 @@ class PIPIT_API LoginAnswer {
   bool over() const noexcept;
 
  private:
+  friend struct LoginAnswerState;
   std::shared_ptr<const LoginAnswerState> state_;
 };
 

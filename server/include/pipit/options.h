@@ -168,7 +168,7 @@ struct JetStreamOptions {
   // domain and a hash of the account. Set it where linked servers have streams with equal names.
   bool ack_fc_v2 = false;
   // Deleted payloads leave the store's files within this time; at least a second. 0: they stay until
-  // the store needs their space.
+  // the store needs their space. Those of a deleted or fully purged stream leave sooner.
   int64_t compact_interval_ns = 168 * 3600 * kNsPerSecond;
   bool operator==(const JetStreamOptions&) const = default;
 };
@@ -244,7 +244,9 @@ struct Options {
   JetStreamOptions jetstream = {};
 
   // Monitoring by http or by https, not both. Port 0: off; -1: any free port.
-  std::string http_host = {};  // empty: `host`; if both are, other machines get only /healthz
+  // An empty `http_host` means `host`. Other machines then get only /healthz if `host` is empty,
+  // too, or if clients need a login.
+  std::string http_host = {};
   int http_port = 0;
   int https_port = 0;
   const int& monitor_port() const { return http_port != 0 ? http_port : https_port; }

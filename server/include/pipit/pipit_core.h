@@ -160,6 +160,7 @@ typedef struct {
 } pipit_subjects;
 
 /* All fields zero: a user without a name, in the global account, with its default permissions.
+ * An empty allow list allows every subject; to allow none, put ">" into the deny list.
  * pipit_login_accept_with_options() has further settings. */
 typedef struct {
   pipit_str name;

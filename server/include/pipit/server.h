@@ -151,7 +151,8 @@ class PIPIT_API Server {
   // server cannot change, such as its ports, its name and its operators: docs/KEYS.md has
   // the list. Existing connections stay open if the new options still allow them. They keep their
   // TLS session; everything else applies to them within one iteration of their event loop. For
-  // clients in the process all new limits apply at once.
+  // clients in the process all new limits apply at once. A port whose last login is removed does not
+  // open to everybody: it admits nobody until it gets a login again, or the server is restarted.
   PIPIT_ABI_TAG Result<void> reload(Options options) noexcept;
   // Does the same, and calls `done` on a reactor when the new options apply to every connection and to JetStream.
   // `done` is not called after an error, or if the server stops first.

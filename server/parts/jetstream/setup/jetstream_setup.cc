@@ -73,7 +73,7 @@ js::Settings jetstream_settings(const Broker& broker) {
   js::Settings s;
   s.memory = broker.memory.jetstream();
   s.domain = o.domain;
-  s.ack_fc_v2 = o.ack_fc_v2;
+  *s.ack_fc_v2 = o.ack_fc_v2;
   s.server_name = broker.settings()->tcp_info.server_name;
   s.server_id = broker.server_id;
   s.server_version = broker.settings()->tcp_info.version;
