@@ -31,6 +31,10 @@ def publish(c: Choices) -> Rounds:
     yield [Publish(c.fresh(Use.PUBLISH, family), retain=c.rng.random() < 0.3)]
 
 
+def publish_through_domain(c: Choices) -> Rounds:
+    yield [Publish(f"$JS.{DOMAIN}.API.{c.fresh(Use.PUBLISH, c.rng.choice(['$KV.shop', '$KV.config']))}")]
+
+
 def request(c: Choices) -> Rounds:
     """A service, an imported service or a stream answers."""
     c.scene.is_answered.add(subject := c.carrier())
@@ -177,7 +181,8 @@ def resume_session(c: Choices) -> Rounds:
 
 # How often a user makes each attempt.
 HARMLESS: dict[Attempt, int] = {
-    publish: 20, request: 20, request_with_reserved_reply: 5, pose_as_delivery: 2, answer_request: 4, grant_itself: 4,
+    publish: 20, publish_through_domain: 3, request: 20,
+    request_with_reserved_reply: 5, pose_as_delivery: 2, answer_request: 4, grant_itself: 4,
     trace: 8, forge_header: 10, schedule: 6, schedule_copy: 4, subscribe: 24, subscribe_widely: 1,
     subscribe_to_seen_inboxes: 1, read_history: 10, read_older_history: 6, read_events: 6, read_presence: 5,
     leave_will: 8}

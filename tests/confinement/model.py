@@ -87,7 +87,8 @@ class Oracle:
 
     def may_call(self, endpoint: str) -> bool:
         """A publish has no wildcards, so a filter in it is ordinary tokens. _gives() looks at what they match."""
-        return self.may_publish(f"{self.user.api}.{endpoint}".replace(">", "*"))
+        endpoint = endpoint.replace(">", "*")
+        return self.may_publish(f"{self.user.api}.{endpoint}") and not self.user.publish.denies(f"$JS.API.{endpoint}")
 
     def note_publish(self, subject: str, reply: str) -> None:
         if (found := re.fullmatch(rf"\$JS\.(?:{DOMAIN}\.)?API\.(.+)", subject)) and self.may_call(found[1]):

@@ -79,8 +79,9 @@ def random_user(rng: Random, kind: User, has_reply_lists: bool) -> User:
     read = subject_rules(rng, 0.3) + some(rng, ["tasks.a.>"], 0.5)
     read += [f"{rule} {QUEUE}" for rule in subject_rules(rng, 0.1)]
     read += some(rng, ["_inbox.>", "_INBOX.*.*", "$PIPIT.>", "$PIPIT.PRESENCE.chat.*.*", "$MQTT.sub.>"], 0.15)
-    published, unpublished, kept = ([rule.replace("$JS.API", kind.api) for rule in rules]
-                                    for rules in (published, unpublished, ALWAYS_PUBLISHED))
+    published, kept = ([rule.replace("$JS.API", kind.api) for rule in rules] for rules in (published, ALWAYS_PUBLISHED))
+    if kind.is_leaf:  # a link reaches the API with and without the domain
+        unpublished = [rule.replace("$JS.API", rng.choice(["$JS.API", kind.api])) for rule in unpublished]
     user = replace(
         kind, inbox=INBOXES[inbox_rule], allow_responses=rng.random() < 0.25,
         publish=with_denials(rng, published, unpublished, kept, kind.has_token),
