@@ -8,6 +8,7 @@
 #include "server/auth/logins.h"
 #include "server/client/inproc_clients.h"
 #include "server/config/config_memory.h"
+#include "server/config/last_login.h"
 #include "server/config/reload_check.h"
 #include "server/ingress/protected_mode.h"
 #include "server/threads/callback_scope.h"
@@ -345,6 +346,8 @@ Result<void> Server::Impl::reload(Options options, std::function<void()> done) {
   for (const auto& part : parts_) PIPIT_TRY(part->check_reload(options));
   PIPIT_TRY(listeners_.load_certificates(options));
   warn_of(memory_misfit(options, broker_.memory.limit()));
+  for (const std::string& text : keep_ports_closed(broker_.settings()->options, options))
+    broker_.log.line(LogLevel::warning, text);
   const int64_t limit = std::max<int64_t>(options.max_connections, 0);
   std::shared_ptr<const Settings> before = broker_.settings();
   const bool lowered = limit < before->options.max_connections;

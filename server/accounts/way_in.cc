@@ -47,6 +47,33 @@ WayIn way_of_listener(ListenerOptions::Protocol protocol, size_t index) {
   return way;
 }
 
+// True if `way` is not MQTT, but uses a listener whose `mqtt_login` confines the MQTT clients.
+bool is_beside_mqtt_login(const Options& options, WayIn way) {
+  if (way.protocol == Protocol::mqtt || !way.is_further_listener()) return false;
+  const MqttLogin& login = options.listeners[way.listener].mqtt_login;
+  return !login.account.empty() || !login.users.empty() ||
+         login.default_permissions != Permissions();
+}
+
+bool is_leaf_by_websocket(WayIn way) {
+  return way.protocol == Protocol::leaf && way.transport == Transport::websocket;
+}
+
+std::string_view configured_no_auth_user(const Options& options, WayIn way) {
+  const WayRules& rules = rules_of(way);
+  const Authorization& block = authorization_of(options, way);
+  if (!way.is_further_listener()) return block.no_auth_user;
+  // The user of a WebSocket listener counts for no leaf node, and for MQTT only if the `mqtt` block sets no login or user.
+  const bool of_listener =
+      rules.own_block == rules.port_block ||
+      (rules.own_block == ConfigBlock::mqtt && &block != &options.mqtt.authorization);
+  const std::string& own = options.listeners[way.listener].no_auth_user;
+  if (of_listener && !own.empty()) return own;
+  return block.no_auth_user == kGlobalUser && !is_beside_mqtt_login(options, way)
+             ? kGlobalUser
+             : std::string_view();
+}
+
 }  // namespace
 
 std::span<const WayRules> all_way_rules() { return kWayRules; }
@@ -103,30 +130,33 @@ const Authorization& authorization_of(const Options& options, WayIn way) {
   return options.authorization;
 }
 
-bool requires_login(const Options& options, WayIn way) {
+bool requires_configured_login(const Options& options, WayIn way) {
   return authorization_of(options, way).required() || has_leaf_users(options, way) ||
-         options.on_login != nullptr || options.auth_callout.enabled() ||
-         options.operators.enabled();
+         (is_leaf_by_websocket(way) && options.websocket.authorization.required()) ||
+         is_beside_mqtt_login(options, way);
+}
+
+bool requires_login(const Options& options, WayIn way) {
+  return requires_configured_login(options, way) || options.on_login != nullptr ||
+         options.auth_callout.enabled() || options.operators.enabled();
 }
 
 std::string_view no_auth_user_of(const Options& options, WayIn way) {
   if (has_leaf_users(options, way)) return {};
   // The MQTT port may be private while the WebSocket port is public.
   if (way == kMqttWebsocket) way = kNatsWebsocket;
-  const WayRules& rules = rules_of(way);
-  const Authorization& block = authorization_of(options, way);
-  if (!way.is_further_listener()) return block.no_auth_user;
-  // The user of a WebSocket listener counts for no leaf node, and for MQTT only if the `mqtt` block sets no login or user.
-  const bool of_listener =
-      rules.own_block == rules.port_block ||
-      (rules.own_block == ConfigBlock::mqtt && &block != &options.mqtt.authorization);
-  const std::string& own = options.listeners[way.listener].no_auth_user;
-  if (of_listener && !own.empty()) return own;
-  return block.no_auth_user == kGlobalUser ? kGlobalUser : std::string_view();
+  const std::string_view name = configured_no_auth_user(options, way);
+  if (!is_leaf_by_websocket(way)) return name;
+  const WayIn port = way.with(Protocol::nats);
+  const bool is_user_of_port =
+      name == configured_no_auth_user(options, port) && !maps_certificates(options, port);
+  return is_user_of_port ? name : std::string_view();
 }
 
-bool is_user_of_one_port(const Options& options, std::string_view name) {
-  return name == options.mqtt.authorization.no_auth_user ||
+bool is_default_user(const Options& options, std::string_view name) {
+  return name == kGlobalUser || name == options.authorization.no_auth_user ||
+         name == options.websocket.authorization.no_auth_user ||
+         name == options.mqtt.authorization.no_auth_user ||
          std::ranges::find(options.listeners, name, &ListenerOptions::no_auth_user) !=
              options.listeners.end();
 }

@@ -78,19 +78,24 @@ std::vector<WayIn> open_ways(const Options& options);
 
 // True if only LeafnodeOptions::users may log in this way.
 inline bool has_leaf_users(const Options& options, WayIn way) {
-  return way.protocol == Protocol::leaf && !options.leafnodes.users.empty();
+  return way.protocol == Protocol::leaf &&
+         (!options.leafnodes.users.empty() || options.leafnodes.require_login);
 }
 // Whether this authentication method applies to a client that connects by `way`.
 bool may_decide(const Options& options, WayIn way, AuthMethod method);
 // The `authorization` block for `way`. Users always come from Options::authorization.
 const Authorization& authorization_of(const Options& options, WayIn way);
+// Whether a block of the configuration demands a login. A WebSocket port that has a login for one of its protocols demands
+// one for the others, too, even if they have none.
+bool requires_configured_login(const Options& options, WayIn way);
 // Whether a client has to say who it is before anything else.
 bool requires_login(const Options& options, WayIn way);
 // The user for clients without credentials; empty: there is none. A further listener inherits none. That of the `mqtt` block
-// applies only on the MQTT port; Settings::no_auth_user() adds the exception that depends on the user itself.
+// applies only on the MQTT port; Settings::no_auth_user() adds the exception that depends on the user itself. A leaf node on
+// a WebSocket port has none that the port's other clients lack.
 std::string_view no_auth_user_of(const Options& options, WayIn way);
-// True if `name` is the no_auth_user of the `mqtt` block, or of an entry of Options::listeners.
-bool is_user_of_one_port(const Options& options, std::string_view name);
+// True if `name` is kGlobalUser, or the no_auth_user of any block or of an entry of Options::listeners.
+bool is_default_user(const Options& options, std::string_view name);
 const TlsOptions& tls_of(const Options& options, WayIn way);
 // True if the certificate of a client names its user.
 bool maps_certificates(const Options& options, WayIn way);

@@ -1,6 +1,7 @@
 #include "server/auth/program_authenticator.h"
 
 #include <algorithm>
+#include <functional>
 #include <optional>
 #include <string>
 #include <utility>
@@ -13,6 +14,7 @@
 #include "server/accounts/user_identity.h"
 #include "server/accounts/users.h"
 #include "server/accounts/visitors.h"
+#include "server/auth/logins.h"
 #include "server/broker/broker.h"
 #include "server/broker/reactor.h"
 #include "server/config/config_slow_consumer.h"
@@ -28,6 +30,10 @@ struct LoginAnswerState {
   std::shared_ptr<PermissionSets> rights;
   WayIn way;
   std::string client_id;  // see client_id_of()
+  // [any thread] Writes an error to the log, unless the server has stopped.
+  std::function<void(std::string)> log_error;
+
+  static const LoginAnswerState& of(const LoginAnswer& answer) { return *answer.state_; }
 };
 
 namespace {
@@ -81,6 +87,18 @@ std::string fault_of_login(const User& user, const Permissions& permissions,
   return fault.empty() ? fault_of_slow_consumer(user.slow_consumer) : fault;
 }
 
+// A program that builds a list from its data must not allow everything when that data is empty.
+std::string fault_of_empty_lists(const Permissions& permissions) {
+  const auto is_open = [](const SubjectPermissions& side) {
+    return side.allow.empty() && std::ranges::count(side.deny, ">") == 0;
+  };
+  const bool is_publish = is_open(permissions.publish) && permissions.max_responses == 0;
+  if (!is_publish && !is_open(permissions.subscribe)) return {};
+  return std::string(is_publish ? "permissions.publish" : "permissions.subscribe")
+      .append(
+          ".allow is empty; name subjects, or use SubjectPermissions::everything() or nothing()");
+}
+
 LoginGrant grant_of_login(const User& user, const Permissions& permissions, int64_t expires_ns,
                           const LoginAnswerState& login) {
   LoginGrant grant{user.name, user.account, nullptr, expires_ns};
@@ -102,6 +120,41 @@ LoginGrant grant_of_login(const User& user, const Permissions& permissions, int6
   return grant;
 }
 
+enum class EmptyAllowList : uint8_t { is_invalid, allows_all };
+
+Result<void> accept_login(const LoginAnswerState& login, const User& user, int64_t expires_ns,
+                          EmptyAllowList empty_list) {
+  constexpr const char* kWhere = "LoginAnswer::accept";
+  const bool has_own = user.permissions != Permissions();
+  Permissions permissions =
+      has_own ? user.permissions : default_permissions_in(user.account, *login.settings);
+  std::string fault = expires_ns < 0 ? "expires_ns must not be negative"
+                                     : fault_of_login(user, permissions, *login.settings);
+  if (fault.empty() && empty_list == EmptyAllowList::is_invalid) {
+    if (has_own || permissions == Permissions()) fault = fault_of_empty_lists(permissions);
+    // Such a user needs no checks, and does not count as restricted.
+    if (user.permissions == Permissions::everything()) permissions = {};
+  }
+  if (!fault.empty()) {
+    // Programs often ignore the result, and the client would only time out.
+    login.log_error("on_login cannot accept the user " + proto::quoted(user.name) + ": " + fault);
+    return Error{Errc::invalid_argument, 0, kWhere, std::move(fault)};
+  }
+  AuthResult verdict;
+  if (may_use(user, login.way)) {
+    verdict.kind = AuthResult::Kind::accepted;
+    verdict.grant = grant_of_login(user, permissions, expires_ns, login);
+  } else {
+    verdict.reason.append("the connection_types of its user lack ")
+        .append(rules_of(login.way).connection_type);
+    verdict.guess = false;
+    verdict.is_reason_of_program = true;
+  }
+  if (login.decision.answer(std::move(verdict))) return {};
+  return Error{Errc::closed, 0, kWhere,
+               "the login was already answered, or the client has disconnected"};
+}
+
 }  // namespace
 
 LoginAnswer::LoginAnswer(std::shared_ptr<const LoginAnswerState> state) noexcept
@@ -111,29 +164,12 @@ LoginAnswer& LoginAnswer::operator=(const LoginAnswer&) noexcept = default;
 LoginAnswer::~LoginAnswer() = default;
 
 Result<void> LoginAnswer::accept(const User& user, int64_t expires_ns) const noexcept {
-  constexpr const char* kWhere = "LoginAnswer::accept";
-  const auto invalid = [](std::string text) {
-    return Error{Errc::invalid_argument, 0, kWhere, std::move(text)};
-  };
-  const Permissions& permissions = user.permissions != Permissions()
-                                       ? user.permissions
-                                       : default_permissions_in(user.account, *state_->settings);
-  if (std::string fault = fault_of_login(user, permissions, *state_->settings); !fault.empty())
-    return invalid(std::move(fault));
-  if (expires_ns < 0) return invalid("expires_ns must not be negative");
-  AuthResult verdict;
-  if (may_use(user, state_->way)) {
-    verdict.kind = AuthResult::Kind::accepted;
-    verdict.grant = grant_of_login(user, permissions, expires_ns, *state_);
-  } else {
-    verdict.reason.append("the connection_types of its user lack ")
-        .append(rules_of(state_->way).connection_type);
-    verdict.guess = false;
-    verdict.is_reason_of_program = true;
-  }
-  if (state_->decision.answer(std::move(verdict))) return {};
-  return Error{Errc::closed, 0, kWhere,
-               "the login was already answered, or the client has disconnected"};
+  return accept_login(*state_, user, expires_ns, EmptyAllowList::is_invalid);
+}
+
+Result<void> accept_with_empty_lists(const LoginAnswer& answer, const User& user,
+                                     int64_t expires_ns) noexcept {
+  return accept_login(LoginAnswerState::of(answer), user, expires_ns, EmptyAllowList::allows_all);
 }
 
 void LoginAnswer::refuse(std::string_view reason) const noexcept {
@@ -176,11 +212,16 @@ bool ProgramAuthenticator::authenticate(const Settings&,
                                given.password,  given.auth_token,
                                given.jwt,       subject,
                                request->headers};
+    // The reactor and the log may be destroyed once `answers` is closed.
+    auto log_error = [answers = Logins::of(broker_).answers, &log = broker_.log,
+                      &mailbox = broker_.reactors[request->reactor]->mailbox()](std::string text) {
+      answers->post(mailbox, [&log, text = std::move(text)] { log.line(LogLevel::error, text); });
+    };
     const CallbackScope scope;
     broker_.options.on_login(
         attempt, LoginAnswer(std::make_shared<const LoginAnswerState>(LoginAnswerState{
                      decision, broker_.settings(), broker_.permission_sets, request->way,
-                     std::string(client_id_of(request->way, given.name))})));
+                     std::string(client_id_of(request->way, given.name)), std::move(log_error)})));
   });
   return true;
 }

@@ -123,7 +123,15 @@ Login Settings::login(WayIn way, const Credentials& given) const {
   // A leaf node that is no configured user joins the account of the `leafnodes` block.
   if (way.protocol == Protocol::leaf) login.account = options.leafnodes.account;
   if (known.empty()) {
-    if (!rules.required()) return login;
+    if (!requires_configured_login(options, way)) return login;
+    if (!rules.has_logins() || has_leaf_users(options, way)) {
+      login.known = false;
+      login.refusal = way.protocol == Protocol::leaf
+                          ? "this port needs a login, and leaf nodes have none; add a user to "
+                            "`authorization` of `leafnodes`"
+                          : "this port needs a login, and there is no user; add one";
+      return login;
+    }
     // Without any of them only the token of an OpenID provider lets somebody in.
     login.known = (!rules.user.empty() || !rules.password.empty() || !rules.token.empty()) &&
                   !(in_process && options.authorization.proxy_required);
@@ -153,7 +161,7 @@ Login Settings::login(WayIn way, const Credentials& given) const {
   // A user that a certificate or a port stands for has no password, and must not log in by its name alone.
   else if (!by_key && !unnamed && login.user != default_user &&
            (certificate_users_of(way).alone_vouch_for(*user) ||
-            (user->password.empty() && is_user_of_one_port(options, login.user))))
+            (user->password.empty() && !in_process && is_default_user(options, login.user))))
     login.refusal = "the user can log in only with a certificate, or as a listener's default user";
   login.known = login.refusal.empty();
   if (!login.known) return login;
@@ -210,6 +218,7 @@ bool Settings::same_logins(const Settings& other) const {
          options.websocket.authorization == theirs.websocket.authorization &&
          options.mqtt.authorization == theirs.mqtt.authorization &&
          options.leafnodes.users == theirs.leafnodes.users &&
+         options.leafnodes.require_login == theirs.leafnodes.require_login &&
          options.leafnodes.account == theirs.leafnodes.account &&
          // Users of an OpenID provider or of on_login may have the default permissions of their account.
          ((options.authorization.openid.empty() && options.on_login == nullptr) ||

@@ -37,6 +37,11 @@ struct Settings {
   const CertificateUsers& certificate_users_of(WayIn way) const {
     return has_leaf_users(options, way) ? leaf_certificate_users : certificate_users;
   }
+  // True if a client is either one of users_of(), or has an authenticator's proof. The list may be empty.
+  bool lists_users(WayIn way) const {
+    return !users_of(way).empty() ||
+           (authorization(way).require_login && !authorization(way).has_logins());
+  }
   bool login_required(WayIn way) const { return requires_login(options, way); }
   // Whether INFO has something to sign.
   bool nonce_required() const {

@@ -5,6 +5,7 @@
 #include <vector>
 
 #include "pipit/login.h"
+#include "server/auth/program_authenticator.h"
 #include "server/c_api/c_api.h"
 #include "server/c_api/c_api_options.h"
 
@@ -56,7 +57,7 @@ Result<void> accept_by_options(const LoginAnswer& answer, const pipit_options* g
   options.read("slow_consumer", user.slow_consumer);
   read_permission_options(options, user.permissions);
   PIPIT_TRY(options.finish("a login"));
-  return answer.accept(user, expires_ns);
+  return accept_with_empty_lists(answer, user, expires_ns);
 }
 
 const LoginAttempt* attempt_of(const pipit_login* login) {
@@ -111,8 +112,9 @@ int pipit_login_accept(const pipit_answer* answer, const pipit_user* user, pipit
     in.account = view(user->account);
     may.max_responses = user->max_responses;
   }
-  return c::answer(err, __func__,
-                   answer->answer.accept(in, user == nullptr ? 0 : user->expires_ns));
+  return c::answer(
+      err, __func__,
+      accept_with_empty_lists(answer->answer, in, user == nullptr ? 0 : user->expires_ns));
 }
 
 int pipit_login_accept_with_options(const pipit_answer* answer, const pipit_options* options,

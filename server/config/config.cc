@@ -327,7 +327,7 @@ void OptionsReader::top(ConfigValue& root) {
       {"no_system_account", ignored},
       {"no_system", ignored},
       {"no_sys_acc", ignored}};
-  reserve_users(root, o_);
+  prepare_users(root, o_);
   reserve_accounts(root, o_);
   Table all = table;
   for (const std::string_view key : kOperatorKeys)

@@ -83,7 +83,8 @@ class AuthorizationReader : private LoginKeysReader {
   void responses(const ConfigValue& v, Permissions& out);
 
   // Made once, as there may be 100,000 users.
-  User* user_ = nullptr;  // that is being read
+  User* user_ = nullptr;                         // that is being read
+  const ConfigValue* empty_password_ = nullptr;  // of `user_`, if it is written as ""
   const Table user_table_;
   Permissions* permissions_ = nullptr;
   bool with_claims_ = false;
@@ -110,6 +111,7 @@ void AuthorizationReader::block(const ConfigValue& v, Authorization& out, bool w
     table["users"] = [this, &out](const ConfigValue& value) {
       note(&out.users, value.at);  // also an empty list, unlike that of an account
       users(value, out.users);
+      if (value.type == Type::array && value.items.empty()) set(out.require_login, true, value.at);
     };
     table["openid"] = [](const ConfigValue&) {};  // read when the default permissions are known
     table["auth_callout"] = [this](const ConfigValue& value) {
@@ -161,7 +163,12 @@ ConfigReader::Table AuthorizationReader::table_of_users() {
       if (expect(value, Type::string)) set(user_->*field, value.text, value.at);
     };
   };
-  const auto password = [this](const ConfigValue& value) { credential(user_->password)(value); };
+  const auto password = [this](const ConfigValue& value) {
+    if (value.type == Type::string && value.text.empty() && !value.is_from_variable)
+      empty_password_ = &value;
+    else
+      credential(user_->password)(value);
+  };
   const auto flag_of = [this](bool User::*field) {
     return [this, field](const ConfigValue& value) { boolean(user_->*field)(value); };
   };
@@ -190,7 +197,12 @@ ConfigReader::Table AuthorizationReader::table_of_users() {
 void AuthorizationReader::user(const ConfigValue& v, User& out) {
   const size_t faults = faults_.errors.size();
   user_ = &out;
+  empty_password_ = nullptr;
   walk(v, user_table_, {}, "users");
+  // Anybody can act as the top-level no_auth_user, so its empty password cannot be a restriction that fails.
+  if (empty_password_ != nullptr &&
+      (out.name.empty() || out.name != origins_.options.authorization.no_auth_user))
+    credential(out.password)(*empty_password_);
   if (out.name.empty() && out.nkey.empty() && faults_.errors.size() == faults)
     error(v.at, "a user needs a name");
 }
@@ -320,13 +332,15 @@ std::string fault_of_deny_templates(const Permissions& permissions, bool with_cl
   return {};
 }
 
-void reserve_users(const ConfigValue& root, Options& options) {
+void prepare_users(const ConfigValue& root, Options& options) {
   size_t count = options.authorization.users.size() + 1;  // and kGlobalUser
   const auto add = [&count](const ConfigValue& block) {
     for (const ConfigEntry& entry : block.entries)
       if (proto::lowered(entry.key) == "users") count += entry.value.items.size();
   };
   for (const ConfigEntry& entry : root.entries) {
+    if (proto::lowered(entry.key) == "no_auth_user")
+      options.authorization.no_auth_user = entry.value.text;
     add(entry.value);
     for (const ConfigEntry& inner : entry.value.entries) add(inner.value);
   }
@@ -370,7 +384,7 @@ void validate_authorization(const Options& options, ConfigFaults& faults) {
   }
   for (const ListenerOptions& listener : options.listeners) {
     if (listener.protocol == ListenerOptions::Protocol::leaf && !listener.no_auth_user.empty() &&
-        !options.leafnodes.users.empty())
+        has_leaf_users(options, kLeafTcp))
       fault(at(listener.no_auth_user),
             "a leaf listener cannot have a no_auth_user: only the users of `leafnodes` may log in");
     else
@@ -382,11 +396,14 @@ void validate_authorization(const Options& options, ConfigFaults& faults) {
           "trusted operators or trusted keys configuration is required for JWT authentication via "
           "cookie " +
               proto::quoted(options.websocket.jwt_cookie));
-  if (!all.required() && options.on_login == nullptr && !options.operators.enabled())
-    if (const ConfigPosition* const list = at(all.users))
-      fault(list, "an empty list of users would admit everybody; add a user, or remove the key");
+  if (all.require_login && !all.has_logins() && options.on_login == nullptr &&
+      !options.operators.enabled())
+    faults.notices.push_back(
+        error_at(at(all.require_login), "an empty list of users admits nobody; add a user"));
+  // The default permissions may stay when the last user is revoked.
+  const bool awaits_users = all.require_login && all.user.empty() && all.token.empty();
   if (all.default_permissions != Permissions() && options.on_login == nullptr &&
-      all.openid.empty() &&
+      all.openid.empty() && !awaits_users &&
       std::ranges::none_of(all.users, [](const User& user) { return user.account.empty(); }))
     fault(at(all.default_permissions.publish.allow),
           "these permissions would restrict nobody, because they apply only to `users` and "

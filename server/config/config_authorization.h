@@ -22,8 +22,9 @@ void read_permissions(const ConfigValue& v, Permissions& out, bool with_claims,
                       ConfigOrigins& origins, ConfigFaults& faults);
 // Returns an error if a `deny` rule has a template that would stay literal text, and otherwise an empty string.
 std::string fault_of_deny_templates(const Permissions& permissions, bool with_claims);
-// Reserves space for every user in the file, so that field addresses stay stable during parsing.
-void reserve_users(const ConfigValue& root, Options& options);
+// Reserves space for every user in the file, so that field addresses stay stable during parsing. Also reads the
+// top-level no_auth_user, which may follow its user.
+void prepare_users(const ConfigValue& root, Options& options);
 // If only the system account has users and no other authentication is configured, lets other
 // clients use the global account without a login.
 void open_global_account(const ConfigValue& root, Options& options);

@@ -75,7 +75,7 @@ class LeafnodesReader : private ConfigReader {
     LeafUser& one = single[0];
     Table table = table_of(one);
     ConfigPosition account_at;
-    const ConfigValue* restriction = nullptr;  // a password or list, which needs a user
+    const ConfigValue* restriction = nullptr;  // a password, which needs a user
     table["pass"] = table["password"] = [&](const ConfigValue& value) {
       restriction = &value;
       credential(one.password)(value);
@@ -86,9 +86,9 @@ class LeafnodesReader : private ConfigReader {
     };
     table["nkey"] = credential(one.nkey);
     table["timeout"] = seconds(o_.login_timeout_ns);
-    table["users"] = [this, &restriction](const ConfigValue& value) {
+    table["users"] = [this](const ConfigValue& value) {
       if (!expect(value, Type::array)) return;
-      restriction = &value;
+      if (value.items.empty()) set(o_.require_login, true, value.at);
       make_room(o_.users, value.items.size());
       o_.users.resize(value.items.size());
       note(&o_.users, value.at);
@@ -284,9 +284,12 @@ void validate_hub(const Options& options, ConfigFaults& faults) {
   if (!hub.min_version.empty() && !parse_version(hub.min_version))
     fault(position_of(options, hub.min_version),
           "invalid leafnode's minimum version: " + proto::quoted(hub.min_version));
-  if (options.operators.enabled() && !hub.users.empty())
-    fault(position_of(options, hub.users),
+  if (options.operators.enabled() && (!hub.users.empty() || hub.require_login))
+    fault(position_of(options, hub.users, hub.require_login),
           "operator mode does not allow specifying users in leafnode config");
+  else if (hub.require_login && hub.users.empty())
+    faults.notices.push_back(error_at(position_of(options, hub.require_login),
+                                      "an empty list of users admits no leaf node; add a user"));
   const auto check_account = [&](const std::string& name) {
     if (!options.operators.enabled() && !has_local_account(options, name))
       fault(position_of(options, name), "cannot find local account " + proto::quoted(name) +

@@ -487,6 +487,7 @@ class ConfigText {
         found->used_as_variable = true;
         out = found->value;
         out.at = at;
+        out.is_from_variable = true;
         return true;
       }
     }
@@ -498,6 +499,9 @@ class ConfigText {
       return fail_at(at,
                      "its value refers to a variable that is not set; put a text that begins with "
                      "$ in single quotes inside the variable");
+    if (!text && name.starts_with('{'))
+      return fail_at(at, "a variable has no braces; write $" +
+                             name.substr(1, name.find_first_of(":-", 1) - 1));
     if (!text)
       return fail_at(at, "variable reference for '" + name +
                              "' can not be found; set it in the environment, or put a text that "
@@ -512,6 +516,7 @@ class ConfigText {
       parser_.environment_texts_[name] = out.text;
     resolving.pop_back();
     out.at = at;
+    out.is_from_variable = true;
     return ok;
   }
 

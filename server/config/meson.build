@@ -5,4 +5,4 @@ config_sources += files('certificate_expiry.cc', 'config.cc', 'config_abuse.cc',
   'config_operator.cc', 'config_origins.cc', 'config_parser.cc', 'config_passwords.cc', 'config_presence.cc',
   'config_proxies.cc', 'config_reader.cc', 'config_senders.cc', 'config_slow_consumer.cc', 'config_tls.cc',
   'config_value.cc', 'leaf_compression.cc', 'leaf_url.cc', 'left_out.cc', 'login_keys_reader.cc', 'own_routes.cc', 'reload_check.cc',
-  'config_paths.cc', 'repeated_keys.cc', 'version.cc')
+  'config_paths.cc', 'last_login.cc', 'repeated_keys.cc', 'version.cc')

@@ -206,8 +206,8 @@ TABLE = [
     Row("a host for monitoring", {OTHER: HEALTH | on("monitor")}, set(PORTS) - {"monitor"}, monitor=f'http: "{SERVER}:-1"'),
     Row("the image's default", {OTHER: ALL}, environment={"PIPIT_DEFAULT_HOST": "0.0.0.0"}),
     Row("users", {ANN: CLIENTS, NOBODY: PUBLIC}, ["monitor"], top=USERS % ""),
-    Row("a login for WebSockets only", {ANN: HEALTH | on("websocket") - {"leaf_ws"} | {"ws_listener"}}, PORTS,
-        websocket="authorization { user: ann, password: secret }"),
+    Row("a login for WebSockets only", {replace(ANN, refusal=""): HEALTH | on("websocket") - {"leaf_ws"} | {"ws_listener"}},
+        set(PORTS) - {"websocket", "listener 1"}, websocket="authorization { user: ann, password: secret }"),
     Row("users of leafnodes", {ANN: HEALTH | {"leaf", "leaf_ws", "leaf_listener"}}, set(PORTS) - {"leafnodes", "listener 3"},
         leafnodes="authorization { user: ann, password: secret }"),
     Row("a written no_auth_user", {NOBODY: CLIENTS - on("listener")}, ["monitor"], top=USERS % "" + "no_auth_user: guest"),
@@ -317,15 +317,15 @@ def devices_get_a_connack_that_they_can_read():
         equal(Device(dial(port, OTHER), version=5, properties=[(MAXIMUM_PACKET_SIZE, 20)], expect=0x87).connected, ())
 
 
-def a_reload_that_removes_the_login_closes_other_machines():
+def a_reload_that_removes_the_login_closes_every_machine():
     for later in "", SYSTEM_ONLY:
         with ServerProcess(PIPIT, "port: -1\n" + USERS % "" + "no_auth_user: guest") as server:
             far, near = (Client(dial(server.ready().port(), each), protocol=0) for each in (OTHER, LOCAL))
             equal((far.flush(), near.flush()), ([], []))
             server.config.write_text(f"port: -1\n{later}")
             server.send(signal.SIGHUP)
-            server.wait_log(f"after the reload: .*{PROTECTED}")
-            equal((far.line(), near.flush()), (None, []))
+            server.wait_log("stay closed")
+            equal((far.line(), near.line()), (None, None))
 
 
 def a_hub_advertises_no_address_that_refuses_the_leaf_node():
@@ -416,7 +416,7 @@ CASES = [(row.name, partial(check_row, row)) for row in TABLE] + [
         a_client_without_connect_is_refused,
         a_silent_client_learns_the_cause,
         devices_get_a_connack_that_they_can_read,
-        a_reload_that_removes_the_login_closes_other_machines,
+        a_reload_that_removes_the_login_closes_every_machine,
         a_hub_advertises_no_address_that_refuses_the_leaf_node,
         a_unix_socket_needs_no_login,
         an_adopted_socket_needs_no_login,

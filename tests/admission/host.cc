@@ -46,7 +46,13 @@ void decide_login(const std::vector<pipit::User>& users, const pipit::LoginAttem
       at == std::string_view::npos ? 0 : std::stoll(std::string(password.substr(at + 1)));
   for (const pipit::User& user : users) {
     if (user.name != attempt.user || user.password != password.substr(0, at)) continue;
-    if (!answer.accept(user, expires_s * pipit::kNsPerSecond).ok()) answer.refuse("invalid user");
+    pipit::User granted = user;
+    // In a configuration, a missing `allow` list allows everything.
+    pipit::Permissions& may = granted.permissions;
+    if (may.publish.allow.empty() && may.max_responses == 0) may.publish.allow = {">"};
+    if (may.subscribe.allow.empty()) may.subscribe.allow = {">"};
+    if (!answer.accept(granted, expires_s * pipit::kNsPerSecond).ok())
+      answer.refuse("invalid user");
     return;
   }
   answer.refuse("unknown user or wrong password");

@@ -228,15 +228,14 @@ def each_request_of_a_shared_connection_is_judged():
 
 
 @case()
-def a_reload_that_opens_the_server_closes_foreign_pages():
+def a_reload_that_removes_the_users_closes_all_pages():
     with running(USERS) as server:
         port, login = (server.port("websocket clients"), {"user": "ann", "pass": "secret", "protocol": 0})
         own, foreign = (WebClient(port, **login), WebClient(port, [f"Origin: {OTHER}"], **login))
         equal((own.flush(), foreign.flush()), ([], []))
         server.config.write_text(json.dumps(merged(BASE, {"websocket": USERS["websocket"]})))
         server.send(signal.SIGHUP)
-        equal(foreign.line(), None)
-        equal(own.flush(), [])
+        equal((foreign.line(), own.line()), (None, None))
 
 
 @case()

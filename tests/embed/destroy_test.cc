@@ -127,7 +127,8 @@ class Scene {
     if (!has_callout_) {
       options.authorization.users.clear();
       options.on_login = [this](const LoginAttempt& who, const LoginAnswer& answer) {
-        if (who.user == "app") return must(answer.accept({.name = "app"}));
+        if (who.user == "app")
+          return must(answer.accept({.name = "app", .permissions = Permissions::everything()}));
         const std::scoped_lock lock(mutex_);
         logins_.push_back(answer);
         has_waiting_login_ = true;
@@ -340,7 +341,8 @@ class Scene {
       CHECK(each->closed());
       CHECK(each->publish("news.a", "").error().code == Errc::closed);
     }
-    for (const LoginAnswer& login : logins_) (void)login.accept({.name = "guest"});
+    for (const LoginAnswer& login : logins_)
+      (void)login.accept({.name = "guest", .permissions = Permissions::everything()});
     logins_.clear();
     if (by_chance()) clients_.clear();
     subscriptions_.clear();

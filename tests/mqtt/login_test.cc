@@ -36,6 +36,7 @@ TEST_CASE("on_login: what an MQTT client gave, and what it may do then") {
   SUBCASE("accepted") {
     User user;
     user.name = "ann";
+    user.permissions.publish = SubjectPermissions::nothing();
     user.permissions.subscribe.allow = {"open"};
     CHECK(asked[0].accept(user).ok());
     CHECK(talk.hears(host, "\x20\2\0\0\x90\4\0\1\0\x80"s));

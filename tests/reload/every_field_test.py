@@ -231,6 +231,7 @@ for at, base, login in (("", BASE, see.talk), ("websocket.", WEB, see.web_talk),
          at.removesuffix("authorization."), no_auth_user="joe")
 rows(as_if_started, {**BASE, "authorization": {"token": "x"}}, see.talk(auth_token="x"), "authorization.",
      proxy_required=True)
+rows(as_if_started, BASE, see.talk(), "authorization.", require_login=Keys(users=[]))
 
 USES = ("SUB a 1", "PUB a r 0\r\n", "PUB r 0\r\n", "PUB r 0\r\n")
 
@@ -331,9 +332,10 @@ permission_rows(ACCOUNTS, see.talk(*USES, **AS_JOE), "account_options.default_pe
 # WebSocket, JetStream and MQTT.
 for at, base in (("websocket.", WEB), ("mqtt.", MQTT), ("leafnodes.", HUB)):
     rows(refused, base, None, at, host=Keys(listen="localhost:-1"), port=Keys(listen="127.0.0.1:1"))
-rows(refused, WEB, None, "websocket.", advertise="far:1", same_origin=True, allowed_origins=["https://example.com"],
+rows(refused, WEB, None, "websocket.", advertise="far:1", same_origin=True,
      handshake_timeout=NEVER, compression=True, headers={"A": "b"}, ping_interval=NEVER, user_cookie="x",
      pass_cookie="x", token_cookie="x", http_api=True)
+rows(as_if_started, WEB, see.upgrade_from("https://example.com"), "websocket.", allowed_origins=["https://example.com"])
 rows(refused, {**OPERATORS, **WEB}, None, "websocket.", jwt_cookie="x")
 rows(as_if_started, WEB, see.paced(lambda server: WebClient(server.port("websocket clients"), name="x")), "websocket.",
      **RATES)
@@ -367,7 +369,8 @@ rows(accepted, MQTT, None, "mqtt.", stream_replicas=1, consumer_memory_storage=T
 LEAF_USERS = changed(HUB, {"accounts.A": {}, "leafnodes.authorization": JOE_ALONE[0]})
 LEAF_USER = ("leafnodes.users.", "leafnodes.authorization.")
 rows(refused, HUB, None, "leafnodes.", advertise="far:1", no_advertise=True)
-rows(as_if_started, HUB, see.leaf_talk(), "leafnodes.", min_version="3.0.0")
+rows(as_if_started, HUB, see.leaf_talk(), "leafnodes.", min_version="3.0.0",
+     require_login=Keys({"authorization.users": []}))
 rows(as_if_started, {**HUB, "accounts": {"A": {}}}, see.leaf_account(), "leafnodes.", "leafnodes.authorization.",
      account="A")
 rows(as_if_started, LEAF_USERS, see.leaf_talk(**AS_JOE), *LEAF_USER, name=Keys(user="ann"), password="y",
@@ -556,7 +559,7 @@ WITHOUT_KEY = (
     r"authorization\.users\.visitor",  # for on_login
     r"(\w+\.)?authorization\.default_permissions\..*",  # for on_login; tests/server/login_settings_test.cc
     r"account_options\.\w+\.(token|token_required)",  # JWTs of accounts set them
-    r"(websocket|mqtt)\.authorization\.(users\..*|openid\..*|proxy_required)",  # only at the top level
+    r"(websocket|mqtt)\.authorization\.(users\..*|openid\..*|proxy_required|require_login)",  # only at the top level
     r"\w+\.tls\.ended_by_proxy",  # only at the top level
     r"(websocket|mqtt)\.tls\.(handshake_first|first_fallback)",  # TLS always comes first there
 )

@@ -52,6 +52,10 @@ def web_talk(*lines: str, **login: Any) -> Observer:
     return lambda server: answers(WebClient(server.port("websocket clients")), connect_line(**login), *lines)
 
 
+def upgrade_from(origin: str) -> Observer:
+    return lambda server: WebClient(server.port("websocket clients"), [f"Origin: {origin}"]).socket.status
+
+
 def web_status(path: str) -> Observer:
     def observe(server: ServerProcess) -> object:
         with socket.create_connection(("127.0.0.1", server.port("websocket clients")), PATIENCE_S) as browser:

@@ -260,6 +260,8 @@ TEST_CASE(
   CHECK(fault("x: 1\na: $X").starts_with("f:2:4: variable reference for 'X' can not be found"));
   CHECK(
       fault("m { X: 1 }\na: $X").starts_with("f:2:4: variable reference for 'X' can not be found"));
+  CHECK(fault("a: ${NAME}") == "f:1:4: a variable has no braces; write $NAME");
+  CHECK(fault("a: ${NAME:-x}") == "f:1:4: a variable has no braces; write $NAME");
   CHECK(fault("a: $ X") == "f:1:4: a variable needs a name");
 }
 

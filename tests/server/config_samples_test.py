@@ -37,7 +37,7 @@ VERDICTS = {
     "pipit does not support it and says so": """
         not_built_cluster not_built_jetstream_key""",
     "nats-server has no such key": "reactors",
-    "a restriction that would not apply": "default_permissions_of_one users_none",
+    "a restriction that would not apply": "default_permissions_of_one",
     "TLS without a certificate would serve nobody": "tls_empty",
     "nats-server finds it at the start only; pipit's -t refuses what a start would refuse": """
         client_advertise_bad http_and_https https_without_tls operator_without_resolver

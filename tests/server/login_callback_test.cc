@@ -31,6 +31,7 @@ User somebody(std::string name, std::string account = {}) {
   User user;
   user.name = std::move(name);
   user.account = std::move(account);
+  user.permissions = Permissions::everything();
   return user;
 }
 

@@ -99,7 +99,8 @@ TEST_CASE("on_login: a user with restricted publishes is a visitor") {
 }
 
 TEST_CASE("on_login: connection types apply, and on_event gets the reason of a refusal") {
-  Site site({.name = "ann", .connection_types = {"WEBSOCKET"}});
+  Site site(
+      {.name = "ann", .permissions = Permissions::everything(), .connection_types = {"WEBSOCKET"}});
   CHECK(site.refusal() == "the connection_types of its user lack STANDARD");
   site.user.connection_types = {"WEB"};
   CHECK(site.refusal() == "\"WEB\" is not a connection type");
@@ -111,7 +112,9 @@ TEST_CASE("on_login: connection types apply, and on_event gets the reason of a r
 }
 
 TEST_CASE("on_login: the user's slow_consumer rules apply") {
-  Site site({.name = "ann", .slow_consumer = {{"price", SlowConsumer::keep_newest}}},
+  Site site({.name = "ann",
+             .permissions = Permissions::everything(),
+             .slow_consumer = {{"price", SlowConsumer::keep_newest}}},
             configured("max_payload: 64KB, max_pending: 256KB"));
   Talk talk(site.host.server->client_port());
   talk.say(std::string("CONNECT {\"verbose\":false}\r\nSUB price 1\r\nPING\r\n"));
@@ -148,15 +151,43 @@ TEST_CASE("on_login: default permissions apply to a user without its own") {
   CHECK(connected.sees_the_end(site.host));
   CHECK(site.denies("PUB of.ann 0\r\n\r\n"));
 
-  site.user.permissions.publish.allow = {">"};
+  site.user.permissions = Permissions::everything();
   CHECK_FALSE(site.denies("PUB of.ben doors.open 0\r\n\r\n"));
   site.user = {.name = "ann", .account = "FREE"};
-  CHECK_FALSE(site.denies("PUB of.ben doors.open 0\r\n\r\n"));
+  CHECK(site.refusal().starts_with("permissions.publish.allow is empty"));
+}
+
+TEST_CASE("on_login: an empty allow list is an error, unless something else restricts it") {
+  std::vector<std::string> errors;
+  Options options = configured("");
+  options.log = [&errors](LogLevel level, std::string_view line) {
+    if (level == LogLevel::error) errors.emplace_back(line);
+  };
+  Site site({.name = "ann"}, options);
+  Permissions& may = site.user.permissions;
+  CHECK(site.refusal().starts_with("permissions.publish.allow is empty"));
+  REQUIRE_FALSE(errors.empty());
+  CHECK(errors.front().starts_with("on_login cannot accept the user \"ann\""));
+  CHECK(errors.front().find("SubjectPermissions::everything()") != std::string::npos);
+  may = {.publish = {.allow = {"open"}}};
+  CHECK(site.refusal().starts_with("permissions.subscribe.allow is empty"));
+  may = {.publish = {.deny = {"shut"}}, .subscribe = SubjectPermissions::everything()};
+  CHECK(site.refusal().starts_with("permissions.publish.allow is empty"));
+
+  may.max_responses = 1;
+  CHECK(site.denies("PUB open 0\r\n\r\n"));
+  CHECK_FALSE(site.denies("SUB open 1\r\n"));
+  may = Permissions::nothing();
+  CHECK(site.denies("PUB open 0\r\n\r\n"));
+  CHECK(site.denies("SUB open 1\r\n"));
+  may = Permissions::everything();
+  CHECK_FALSE(site.denies("SUB > 1\r\nSUB open workers 2\r\nPUB open doors.open 0\r\n\r\n"));
 }
 
 TEST_CASE("on_login: a user without its own permissions may return after a logout") {
   const TempDir folder;
-  Options options = configured("accounts { SHOP { moderators: ['program#mod'] } }");
+  Options options = configured(
+      "accounts { SHOP { moderators: ['program#mod'], default_permissions { publish: '>' } } }");
   options.bans_file = (folder.path() / "bans.json").string();
   Site site({.name = "mod", .account = "SHOP"}, options);
   Talk moderator(site.host.server->client_port());
@@ -169,10 +200,12 @@ TEST_CASE("on_login: a user without its own permissions may return after a logou
 
 TEST_CASE("on_login: a reload to default permissions that are not valid ends the login") {
   Site site({.name = "ann"});
+  Options options = configured("");
+  options.authorization.default_permissions = Permissions::everything();
+  REQUIRE(site.host.server->reload(options).ok());
   Talk connected(site.host.server->client_port());
   connected.say(kLogin);
   REQUIRE(connected.hears(site.host, "PONG"));
-  Options options = configured("");
   options.authorization.default_permissions.publish.allow = {"a..b"};
   REQUIRE(site.host.server->reload(options).ok());
   CHECK(connected.sees_the_end(site.host));

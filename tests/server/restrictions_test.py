@@ -38,6 +38,10 @@ REFUSED = {
         "authorization { user: ann, password: $EMPTY }",
         "authorization { users: [{ user: ann, pass: $EMPTY }] }",
         "accounts { A { users: [{ user: ann, password: $EMPTY }] } }",
+        "no_auth_user: ann, authorization { users: [{ user: ann, password: $EMPTY }] }",
+        'NONE: "", no_auth_user: ann, authorization { users: [{ user: ann, password: $NONE }] }',
+        'no_auth_user: ann, authorization { users: [{ user: ann }, { user: ben, password: "" }] }',
+        'mqtt { port: -1, no_auth_user: ann }, authorization { users: [{ user: ann, password: "" }] }',
         "websocket { port: -1, no_tls: true, authorization { token: $EMPTY } }",
         "mqtt { port: -1, authorization { user: lamp, password: $EMPTY } }",
         "leafnodes { port: -1, authorization { user: shop, password: $EMPTY } }",
@@ -54,9 +58,8 @@ REFUSED = {
     ],
     'such as "_INBOX.>"': [ann("reply: []")],
     "name one, or remove the key": ["authorization { users: [{ user: ann, connection_types: [] }] }"],
-    "add a user": ["authorization { users: [] }", "authorization { users: [] }, accounts { A { users: [] } }"],
     "add one, or remove the block": [
-        "leafnodes { port: -1, authorization { users: [] } }",
+        "leafnodes { port: -1, authorization { users: [], password: x } }",
         "leafnodes { port: -1, authorization { password: x } }",
     ],
     "list the users there": [
@@ -117,12 +120,30 @@ def test_valid_restrictions_apply():
     check("template" not in log and "restrict nobody" not in log, log)
 
 
+def test_the_default_user_may_have_an_empty_password():
+    user = 'accounts { A { users: [{ password: "", user: kiosk }] } }'
+    for config in (f"no_auth_user: kiosk, {user}", f"{user}, no_auth_user: kiosk"):
+        with ServerProcess(PIPIT, HEAD + config) as server:
+            for login in ({}, {"user": "kiosk"}):
+                equal(Client(server.ready().port(), name="kiosk", **login).flush(), [])
+
+
+def test_an_empty_list_of_users_is_valid_with_a_warning():
+    for config in ("authorization { users: [] }", "leafnodes { port: -1, authorization { users: [] } }"):
+        code, log = verdict(config)
+        check(code == 0 and "server.conf:2:" in log and "an empty list of users admits no" in log, config, log)
+
+
 def test_a_reload_cannot_open_the_server_by_accident():
-    with ServerProcess(PIPIT, HEAD + ann("publish: a")) as server:
-        server.ready().config.write_text(HEAD + "authorization { users: [] }")
-        server.send(signal.SIGHUP)
-        server.wait_log("would admit everybody")
-        Client(server.port(), name="stranger").expect("-ERR 'Authorization Violation'")
+    only_system = "accounts { SYS { users: [{ user: admin, password: x }] } }, system_account: SYS"
+    for config, warning in (("authorization { users: [] }", "admits nobody"), ("", "stay closed"), (only_system, "stay closed")):
+        with ServerProcess(PIPIT, HEAD + ann("publish: a")) as server:
+            server.ready().config.write_text(HEAD + config)
+            server.send(signal.SIGHUP)
+            server.wait_log("Reloaded server configuration")
+            server.wait_log(rf"\[WRN\].*{warning}")
+            for login in ({}, {"user": "ann", "pass": "x"}, {"user": "nats-global"}):
+                Client(server.port(), name="stranger", **login).expect("-ERR 'Authorization Violation'")
 
 
 def test_a_variable_may_end_with_a_line_break():
