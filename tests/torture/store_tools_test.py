@@ -239,6 +239,12 @@ def test_deleted_payloads_leave_a_running_store():
         wait_until(lambda: secrets(server) == {b"kept"})
 
 
+def test_deleted_and_purged_streams_leave_a_store_with_default_settings():
+    with start() as server, NatsClient(server.ready().port()) as client:
+        delete_in_each_way(client)
+        wait_until(lambda: secrets(server) == {b"kept"})
+
+
 def test_deleted_payloads_leave_a_stopped_store():
     with start("compact_interval: off") as server, NatsClient(server.ready().port()) as client:
         delete_in_each_way(client)

@@ -342,6 +342,7 @@ std::optional<WriteFailure> FileStore::begin_segment(Batch& batch) {
     (void)vfs_.remove(SegmentFiles::data_name(batch.segment->id));
     return WriteFailure{created.take_error(), false, false};
   }
+  compaction_.purged().save();
   PIPIT_ASSERT(!log_.has_unsynced());  // I5: only the active segment can be torn
   PIPIT_ASSERT(fits_checkpoint(batch.checkpoint, *batch.segment, batch.given_up));  // I3, I4
   const Checkpoint checkpoint{++state_.generation, std::move(batch.checkpoint)};

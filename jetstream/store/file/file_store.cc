@@ -225,7 +225,9 @@ Result<Receipt> FileStore::delete_stream(StreamId id) {
   record.ts_ns = clock_.wall_ns();
   const std::string name = stream.value()->name;
   auto put = put_definition(record);
-  if (put) names_.erase(name);
+  if (!put) return put;
+  names_.erase(name);
+  compaction_.purged().add(id, {record.seq, put.value().ticket}, true, clock_.monotonic_ns());
   return put;
 }
 

@@ -160,12 +160,22 @@ Result<Receipt> FileStore::purge_through(StreamId id, const SubjectFilter& filte
     through = std::min(last, stream.value()->last_seq);
     if (all && through == stream.value()->last_seq) matching = stream.value()->messages;
     const bool empties = matching && keep == 0;
-    if (empties) health_.note_purge();
     // The purge also covers lost messages, which a repair would otherwise restore.
     const bool has_lost = empties && !stream.value()->lost.empty();
-    if ((stream.value()->messages == 0 && !has_lost) || through == 0) return receipt;
+    const bool has_nothing = (stream.value()->messages == 0 && !has_lost) || through == 0;
+    if (empties) {
+      health_.note_purge();
+      auto purged = has_nothing ? Result<Receipt>(receipt)
+                                : put_removals(*stream.value(), {{0, through}}, false, reached);
+      // The files may have payloads even if the stream was already empty.
+      if (purged)
+        compaction_.purged().add(id, {through, purged.value().ticket}, !has_nothing,
+                                 clock_.monotonic_ns());
+      return purged;
+    }
+    if (has_nothing) return receipt;
     const bool has_many = stream.value()->messages > kPurgedAtOnce;
-    if (empties || (all && reached != 0 && has_many && is_near_live_end(*stream.value(), through)))
+    if (all && reached != 0 && has_many && is_near_live_end(*stream.value(), through))
       return put_removals(*stream.value(), {{0, through}}, false, reached);
     // A full subject has nothing before the message that its limit deletes next.
     if (!filter.literal.empty() && SubjectLimit::holds(*stream.value()))

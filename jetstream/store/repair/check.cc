@@ -362,11 +362,11 @@ class Checker {
 
   void note_other_files() {
     std::set<std::string> known{
-        "checkpoint.a",    "checkpoint.b",  "checkpoint.new", "spare",
-        "reserve",         SyncMark::kName, "scrub",          "room",
-        "probe",           "imported",      "outbox-stamp",   DefinitionCopies::kName,
-        Compaction::kName, Lineage::kName,  kErasuresName,    RestoredRanges::kName,
-        kAcceptedName};
+        "checkpoint.a",    "checkpoint.b",      "checkpoint.new", "spare",
+        "reserve",         SyncMark::kName,     "scrub",          "room",
+        "probe",           "imported",          "outbox-stamp",   DefinitionCopies::kName,
+        Compaction::kName, Lineage::kName,      kErasuresName,    RestoredRanges::kName,
+        kAcceptedName,     PurgedStreams::kName};
     for (const auto& segment : state_.segments) {
       known.insert(SegmentFiles::data_name(segment->id));
       known.insert(SegmentFiles::index_name(segment->id));

@@ -1,10 +1,11 @@
-// Proves that deleted payloads leave all files within the interval and at a bounded cost, that a full disk keeps message ids, and
-// that a tiny stream causes no rewrites.
+// Proves that deleted payloads leave all files within the interval, those of deleted and purged streams within seconds, and all at a
+// bounded cost; that a full disk keeps message ids; and that a tiny stream causes no rewrites.
 #include <algorithm>
 #include <functional>
 #include <map>
 #include <string>
 #include <utility>
+#include <vector>
 
 #include <doctest/doctest.h>
 
@@ -15,7 +16,7 @@
 namespace pipit::js::store::compaction_test {
 namespace {
 
-constexpr int64_t kHourNs = 3'600'000'000'000, kWeekHours = 168;
+constexpr int64_t kSecondNs = 1'000'000'000, kHourNs = 3600 * kSecondNs, kWeekHours = 168;
 
 struct Archive : StoreFixture {
   StreamId archive = 0;
@@ -48,9 +49,16 @@ struct Archive : StoreFixture {
       tidy_all();
     }
   }
-  bool has_secret() {
+  void pass_seconds(int64_t seconds) {
+    for (; seconds > 0; --seconds) {
+      clock.wall += kSecondNs;
+      clock.monotonic += kSecondNs;
+      tidy_all();
+    }
+  }
+  bool has_secret(const std::string& text = "secret") {
     return std::ranges::any_of(vfs.names(), [&](const std::string& name) {
-      return vfs.bytes(name).find("secret") != std::string::npos;
+      return vfs.bytes(name).find(text) != std::string::npos;
     });
   }
 };
@@ -102,6 +110,114 @@ TEST_CASE("each kind of deletion leaves all files within the interval") {
         CHECK(it.store->find_id(it.id, "3", 0).value() == 4);
     }
   }
+}
+
+TEST_CASE("the payloads of a deleted or purged stream leave all files within seconds") {
+  for (const std::string kind :
+       {"deleted", "purged", "drained, then deleted", "drained, then purged"}) {
+    for (const std::string way : {"running", "stopped", "killed", "killed after a checkpoint"}) {
+      INFO(kind, ", ", way);
+      Archive it;
+      it.restart();
+      REQUIRE(it.store->update_stream(it.id, {}).ok());  // no ids keep its empty parts
+      it.fill(25);
+      if (kind.starts_with("drained")) {
+        REQUIRE(it.store->remove(it.id, {1, 25}, false).ok());
+        it.settle();
+        it.restart();
+        it.pass_seconds(20);
+      }
+      REQUIRE((kind.ends_with("deleted") ? it.store->delete_stream(it.id)
+                                         : it.store->purge(it.id, {}, 0, 0))
+                  .ok());
+      for (int i = 0; i < 30 && way == "killed after a checkpoint"; ++i)
+        REQUIRE(it.store->append(it.archive, {"a", {}, std::string(6000, '.')}).ok());
+      it.tidy_all();
+      REQUIRE(it.has_secret());
+      if (way == "stopped") REQUIRE(it.store->close().ok());
+      if (way != "running") {
+        it.store.reset();
+        it.vfs.power_cut();
+        it.restart();
+      }
+      it.pass_seconds(11);
+      it.store.reset();
+      it.vfs.power_cut();
+      CHECK(!it.has_secret());
+      it.restart();
+      CHECK_MESSAGE(it.store->take_moved() == 0, "the round is not repeated");
+      CHECK(size_of_file(it.vfs, PurgedStreams::kName) == 0);
+      for (uint64_t seq = 1; seq <= 25; ++seq) CHECK(it.store->read(it.archive, seq).is_found());
+    }
+  }
+}
+
+TEST_CASE_FIXTURE(Archive, "a purge rewrites only the segments that have its payloads") {
+  restart();
+  for (uint64_t seq = 1; seq <= 200; ++seq) {
+    REQUIRE(store->append(archive, {"a", {}, std::string(6000, '.')}).ok());
+    if (seq % 9 == 0) REQUIRE(store->remove(archive, {seq, seq}, false).ok());
+    tidy_all();
+  }
+  fill(1);
+  REQUIRE(store->purge(id, {}, 0, 0).ok());
+  REQUIRE(append("s", "later").ok());
+  store->take_moved();
+  pass_seconds(11);
+  CHECK(!has_secret());
+  CHECK(store->take_moved() <= options.segment_bytes);
+  CHECK(store->read(id, 2).is_found());
+  CHECK_MESSAGE(store->find_id(id, "0", 0).value() == 1, "the duplicate window stays");
+}
+
+TEST_CASE("frequent purges share their rewrites") {
+  for (const int64_t period_s : {2, 15}) {
+    INFO(period_s);
+    Archive it;
+    it.restart();
+    int rewrites = 0;
+    for (int64_t second = 0; second < 1300; second += period_s) {
+      REQUIRE(it.store->append(it.archive, {"a", {}, "kept"}).ok());
+      REQUIRE(it.append("s", "secret").ok());
+      REQUIRE(it.store->purge(it.id, {}, 0, 0).ok());
+      it.pass_seconds(period_s);
+      rewrites += it.store->take_moved() > 0 ? 1 : 0;
+    }
+    CHECK(rewrites >= 2);
+    CHECK(rewrites <= 6);
+    it.pass_seconds(period_s == 2 ? 11 : 600);
+    CHECK(!it.has_secret());
+  }
+}
+
+TEST_CASE_FIXTURE(Archive, "in an idle store, no deletion waits because of earlier ones") {
+  restart();
+  std::vector<StreamId> streams;
+  for (int i = 0; i < 8; ++i) {
+    make({}, std::to_string(i).c_str());
+    streams.push_back(id);
+    REQUIRE(append("s", "secret " + std::to_string(i)).ok());
+    for (int j = 0; j < 12; ++j)
+      REQUIRE(store->append(archive, {"a", {}, std::string(6000, '.')}).ok());
+    tidy_all();
+  }
+  for (size_t i = 0; i < streams.size(); ++i) {
+    REQUIRE(store->delete_stream(streams[i]).ok());
+    pass_seconds(11);
+    CHECK(!has_secret("secret " + std::to_string(i)));
+  }
+}
+
+TEST_CASE_FIXTURE(Archive, "a round that a backup has blocked is repeated") {
+  restart();
+  fill(25);
+  auto backup = store->snapshot(archive).value();
+  REQUIRE(store->delete_stream(id).ok());
+  pass_seconds(11);
+  REQUIRE(has_secret());
+  backup.reset();
+  pass_seconds(601);
+  CHECK(!has_secret());
 }
 
 TEST_CASE_FIXTURE(Archive, "a duplicate check survives the compaction of its segment") {

@@ -10,6 +10,36 @@
 #include "jetstream/store/state/checkpoint.h"
 
 namespace pipit::js::store {
+namespace {
+
+// An index that cannot be read may have such a message.
+bool has_message_through(Index& index, uint64_t seq) {
+  if (index.size() == 0) return false;
+  const auto first = index.entry(0);
+  return !first || first.value().seq <= seq;
+}
+
+// The state forgets the parts without messages, so only the segment's index knows all of its streams.
+bool has_payloads_of(const PurgedStreams::List& purged, const std::shared_ptr<Segment>& segment,
+                     FairMutex& store_lock, SegmentFiles& files) {
+  std::unique_lock lock(store_lock);
+  if (segment->is_dead(0)) return true;  // its release needs no copy
+  if (!segment->live_parts.empty())
+    return std::ranges::any_of(segment->live_parts, [&](const auto& part) {
+      const auto found = purged.find(part.first);
+      return found != purged.end() && has_message_through(*part.second, found->second.through);
+    });
+  const PinnedSegment pin(segment, store_lock);
+  lock.unlock();
+  const auto file = files.index_file(pin);
+  return !file || std::ranges::any_of(file.value()->streams(), [&](StreamId id) {
+    const auto found = purged.find(id);
+    const auto index = found == purged.end() ? nullptr : file.value()->part(id);
+    return index != nullptr && has_message_through(*index, found->second.through);
+  });
+}
+
+}  // namespace
 
 Result<void> Compaction::load(int64_t now_ns) {
   const auto bytes = read_whole_file(vfs_, kName);
@@ -51,7 +81,30 @@ Result<bool> Compaction::select_steps(int64_t now_ns) {
   return selected_.any();
 }
 
-void Compaction::begin_rewriting(const State& state) {
+void Compaction::begin_searching(const State& state, Ticket written, int64_t now_ns) {
+  round_ = purged_.begin_round(written, now_ns);
+  for (const auto& segment : state.segments)
+    if (segment->live_bytes < segment->counted) unsearched_.push_back(segment);
+  stage_ = Stage::searching;
+}
+
+bool Compaction::search_some(FairMutex& store_lock, SegmentFiles& files) {
+  constexpr int kSegmentsAtOnce = 64;
+  for (int count = 0; count < kSegmentsAtOnce && !unsearched_.empty(); ++count) {
+    if (has_payloads_of(round_, unsearched_.back(), store_lock, files))
+      unfinished_.insert(unsearched_.back()->id);
+    unsearched_.pop_back();
+  }
+  return !unsearched_.empty();
+}
+
+void Compaction::begin_rewriting(const State& state, int64_t monotonic_ns) {
+  const auto has_new_messages = [this](const auto& segment) {
+    return segment->live > 0 && !segment->sorted && segment->id >= round_ended_in_ &&
+           unfinished_.contains(segment->id);
+  };
+  if (!round_.empty() && std::ranges::any_of(state.segments, has_new_messages))
+    purged_.charge_round(monotonic_ns);
   for (const auto& segment : state.segments) {
     const SegmentFormat& format = segment->format;
     const uint64_t seed = format.version == 1 ? format.key : static_cast<uint64_t>(format.base_ns);
@@ -102,6 +155,7 @@ void Compaction::begin_wiping(const State& state, const Segment& active) {
   }
   unfinished_ = std::move(listed);
   cut_below_ = active.id;
+  if (!round_.empty()) round_ended_in_ = active.id;
   stage_ = Stage::wiping;
 }
 
@@ -123,8 +177,10 @@ Result<bool> Compaction::wipe_next() {
   return true;
 }
 
-void Compaction::finish() {
+void Compaction::finish(bool is_wiped, int64_t monotonic_ns) {
   stage_ = Stage::idle;
+  if (!round_.empty())
+    purged_.end_round(std::exchange(round_, {}), is_wiped && !is_overdue(), monotonic_ns);
   if (is_loaded_ && !is_overdue()) save();
 }
 
@@ -136,11 +192,25 @@ Result<bool> FileStore::compact_some() {
     batch_for(0, false).makes_room = false;  // the reserve is for deletions
     return true;
   };
+  compaction_.purged().save_unlogged();
   if (compaction_.stage() == Stage::idle) {
-    auto is_due = compaction_.select_steps(clock_.wall_ns());
-    if (!is_due.value_or(false)) return is_due;
+    auto has_steps = compaction_.select_steps(clock_.wall_ns());
+    const int64_t now_ns = clock_.monotonic_ns();
+    const bool has_round = compaction_.purged().is_due(now_ns);
+    if (!has_round && !has_steps.value_or(false)) return has_steps;
     const std::lock_guard lock(mutex_);
-    compaction_.begin_rewriting(state_);
+    const auto first =
+        std::ranges::find_if(pending_, [](const Batch& each) { return each.first_ticket != 0; });
+    if (has_round)
+      compaction_.begin_searching(
+          state_, (first == pending_.end() ? next_ticket_ : first->first_ticket) - 1, now_ns);
+    else
+      compaction_.begin_rewriting(state_, now_ns);
+  }
+  if (compaction_.stage() == Stage::searching) {
+    if (compaction_.search_some(mutex_, files_)) return true;
+    const std::lock_guard lock(mutex_);
+    compaction_.begin_rewriting(state_, clock_.monotonic_ns());
   }
   if (compaction_.stage() == Stage::rewriting) {
     const std::lock_guard lock(mutex_);
@@ -162,7 +232,7 @@ Result<bool> FileStore::compact_some() {
     if (!has_wiped) return has_wiped;
     if (has_wiped.value()) continue;
     auto wiped = reserve_.wipe();
-    compaction_.finish();
+    compaction_.finish(wiped.ok(), clock_.monotonic_ns());
     if (compaction_.is_overdue() && options_.on_compaction_overdue)
       options_.on_compaction_overdue();
     if (!wiped) return wiped.take_error();

@@ -4,6 +4,9 @@
 // So every segment has one turn in each interval, and the writes are spread evenly from the first start on. The file `compaction`
 // has the last finished step; a start catches up with the steps that it has missed. FileStore::compact_some() runs the stages.
 //
+// The payloads of deleted and fully purged streams do not wait for their steps. A round runs the same stages for the segments that
+// have them, at the time that PurgedStreams chooses.
+//
 // For the thread that calls FileStore::tidy(), unless a method says otherwise. A method with a State needs the store's lock.
 #pragma once
 #include <atomic>
@@ -15,25 +18,32 @@
 #include <set>
 #include <vector>
 
+#include "jetstream/store/fair_mutex.h"
+#include "jetstream/store/file/compaction/purged_streams.h"
 #include "jetstream/store/state/state.h"
 #include "jetstream/store/vfs.h"
 #include "pipit/result.h"
 
 namespace pipit::js::store {
 
+class SegmentFiles;
+
 class Compaction {
  public:
   static constexpr const char* kName = "compaction";
   enum class Stage : uint8_t {
     idle,
+    searching,  // a round looks for its streams in the segments that have deleted messages
     rewriting,  // the step's segments that have deleted messages are sealed and rewritten
     releasing,  // a checkpoint releases all segments without messages
     wiping,     // old records leave the ends of reused files, `spare` and `room`
   };
 
-  // `vfs` outlives this. An interval of 0 turns the schedule off.
-  Compaction(Vfs& vfs, int64_t interval_ns) : vfs_(vfs), step_ns_(interval_ns / int64_t{kSteps}) {}
+  // `vfs` outlives this. An interval of 0 turns the steps and rounds off.
+  Compaction(Vfs& vfs, int64_t interval_ns)
+      : vfs_(vfs), step_ns_(interval_ns / int64_t{kSteps}), purged_(vfs, interval_ns > 0) {}
 
+  PurgedStreams& purged() { return purged_; }  // [any thread]
   Stage stage() const { return stage_; }
   // [any thread] False while a reused file would carry old records past the wiping.
   bool allows_reuse() const { return stage_ < Stage::releasing; }
@@ -42,7 +52,12 @@ class Compaction {
   Result<bool> select_steps(int64_t now_ns);
   void select_all_steps() { selected_.set(); }
 
-  void begin_rewriting(const State& state);
+  // `written`: the ticket up to which no write is pending. `now_ns` is monotonic here.
+  void begin_searching(const State& state, Ticket written, int64_t now_ns);
+  // [without the store's lock] Searches some segments. Returns false if none is left. No copy may begin between the calls.
+  bool search_some(FairMutex& store_lock, SegmentFiles& files);
+
+  void begin_rewriting(const State& state, int64_t monotonic_ns);
   bool is_due(const Segment& segment) const { return due_.contains(segment.id); }
   // Returns the next segment to rewrite, or null. Segments that `can_copy` refuses wait for the next step.
   std::shared_ptr<Segment> next_segment(const State& state, int64_t now_ns,
@@ -58,7 +73,8 @@ class Compaction {
   // [turn lock] Wipes one file. Returns false if none is left.
   Result<bool> wipe_next();
 
-  void finish();
+  // `is_wiped`: so are `spare` and `room`.
+  void finish(bool is_wiped, int64_t monotonic_ns);
   // After finish(): true if a selected segment still has deleted messages.
   bool is_overdue() const { return !unfinished_.empty(); }
 
@@ -69,6 +85,10 @@ class Compaction {
 
   Vfs& vfs_;
   const int64_t step_ns_;
+  PurgedStreams purged_;
+  PurgedStreams::List round_;  // empty: this is only a step
+  std::vector<std::shared_ptr<Segment>> unsearched_;
+  uint64_t round_ended_in_ = 0;  // the id of the active segment at the end of the last round
   std::atomic<Stage> stage_{Stage::idle};
   bool is_loaded_ = false;
   uint64_t step_ = 0;       // the last selected step

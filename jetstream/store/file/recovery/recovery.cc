@@ -186,6 +186,7 @@ Result<void> FileStore::recover() {
   if (!repaired) return repaired.error();
   report_.repaired_definitions = repaired.value();
 
+  compaction_.purged().load();
   std::set<StreamId> changed;  // their settings, since the checkpoint or just before
   for (const auto& [id, stream] : state_.streams)
     if (stream->untrimmed) changed.insert(id);
@@ -387,6 +388,7 @@ Result<void> FileStore::replay(Segment& segment, std::set<StreamId>& changed) {
       }
     }
     if (good) audit_.note(record);
+    if (good) compaction_.purged().replay(record);
     PIPIT_TRY(state_.apply(record, scan.offset(), good, nullptr));
   }
   PIPIT_TRY(view.status());  // what could not be read must not count as missing
