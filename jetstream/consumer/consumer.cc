@@ -424,17 +424,20 @@ bool Consumer::is_unused() {
   const Instant now = world_.now();
   const PeerTime& time = world_.peer_time();
   if (!waiting_.empty()) waiting_.is_active(now);
+  if (heard_) {
+    // Nothing reports that a subscriber has left, so the threshold begins at the first check without it.
+    constexpr int64_t kMinCheckNs = 25'000'000, kMaxCheckNs = 5'000'000'000;
+    plan(later(now, std::clamp(threshold / 5, kMinCheckNs, kMaxCheckNs)));
+    return false;
+  }
   Instant last = waiting_.active_at();
-  // Nothing reports that a subscriber has left, so a long threshold would otherwise last up to twice its time.
-  constexpr int64_t kMinCheckNs = 5'000'000'000;
-  if (heard_) plan(later(now, std::max(threshold / 8, kMinCheckNs)));
-  // A margin, because a client may pause for exactly the threshold.
-  constexpr int64_t kMoreNs = 100'000'000;
+  // A client may pause for exactly the threshold between two pull requests.
+  const int64_t margin_ns = config().is_push() ? 0 : 100'000'000;
   // Workers may still be processing unacknowledged messages.
-  if (!config().is_push() && now >= later(later(last, threshold), kMoreNs))
+  if (!config().is_push() && now >= later(later(last, threshold), margin_ns))
     for (const auto& [seq, pending] : state_.pending())
       last = std::max(last, state_.due_at(config(), seq, pending, time));
-  const Instant ends = later(Instant(time.deadline_ns({last.ns(), threshold})), kMoreNs);
+  const Instant ends = later(Instant(time.deadline_ns({last.ns(), threshold})), margin_ns);
   if (time.heard_until_ns(now.ns()) >= ends.ns()) return !world_.settings().is_importing();
   plan(ends);
   return false;

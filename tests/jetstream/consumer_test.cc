@@ -3,6 +3,7 @@
 
 #include <doctest/doctest.h>
 
+#include <algorithm>
 #include <memory>
 #include <string>
 #include <vector>
@@ -33,6 +34,7 @@ struct Fixture : Consumer::World {
   Settings server;
   RecentMessages messages;
   Instant at{kStart};
+  bool has_subscriber = true;
   int searches = 0;
   std::vector<std::string> counts;  // "SUBJECT PENDING" of each delivery
   MessageSearch searched;           // the latest one
@@ -56,7 +58,7 @@ struct Fixture : Consumer::World {
     if (const auto place = parse_ack_subject(message.reply))
       counts.push_back(std::string(message.subject) + ' ' + std::to_string(place->pending));
   }
-  bool is_heard(std::string_view) override { return true; }
+  bool is_heard(std::string_view) override { return has_subscriber; }
   RecentMessages& recent() override { return messages; }
   void search(Consumer&, MessageSearch search) override {
     ++searches;
@@ -124,6 +126,38 @@ TEST_CASE_FIXTURE(Fixture, "a pin lapses though nothing else happens") {
   consumer->run();
   CHECK(told.back() == "$JS.EVENT.ADVISORY.CONSUMER.UNPINNED.S.c ");
   CHECK(!consumer->next_at());
+}
+
+TEST_CASE_FIXTURE(Fixture, "a push consumer ends one threshold after its subscriber has left") {
+  constexpr int64_t kMs = 1'000'000;
+  for (const int64_t threshold : {50 * kMs, 2000 * kMs, 5000 * kMs, 3'600'000 * kMs}) {
+    INFO(threshold);
+    ConsumerConfig config;
+    config.deliver_subject = "d";
+    config.ack_policy = AckPolicy::none;
+    config.inactive_threshold_ns = threshold;
+    has_subscriber = true;
+    const auto consumer = make(config);
+    for (const Instant end = at + 3 * threshold; at < end; at = consumer->next_at())
+      REQUIRE(consumer->run() != Consumer::Then::expire);
+    consumer->run();
+    has_subscriber = false;
+    const Instant left = at;
+    do at = consumer->next_at();
+    while (consumer->run() != Consumer::Then::expire);
+    CHECK(at - left >= threshold);
+    CHECK(at - left <= threshold + std::clamp(threshold / 5, 25 * kMs, 5000 * kMs));
+  }
+}
+
+TEST_CASE_FIXTURE(Fixture, "a pull consumer survives a pause of exactly its threshold") {
+  ConsumerConfig config;
+  config.inactive_threshold_ns = 50'000'000;
+  const auto consumer = make(config);
+  at = at + config.inactive_threshold_ns;
+  CHECK(consumer->run() != Consumer::Then::expire);
+  at = consumer->next_at();
+  CHECK(consumer->run() == Consumer::Then::expire);
 }
 
 TEST_CASE_FIXTURE(Fixture, "a search that fails is tried again after a while") {
