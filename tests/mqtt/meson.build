@@ -16,7 +16,8 @@ if get_option('mqtt').allowed()
   endforeach
   test('mqtt, acknowledgements that cover a stream', python, args: [files('stream_ack_test.py'), pipit], env: python_env,
     suite: ['mqtt', 'threads'], protocol: 'tap', timeout: 200)
-  foreach name, what : {'account_limits': 'accounts with JetStream limits', 'ended_members': 'members whose sessions end'}
+  foreach name, what : {'account_limits': 'accounts with JetStream limits', 'ended_members': 'members whose sessions end',
+                        'owners': 'owners of sessions'}
     test('mqtt, ' + what, python, args: [files(name + '_test.py'), pipit], env: python_env, suite: ['mqtt', 'threads'],
       protocol: 'tap', timeout: 200)
   endforeach

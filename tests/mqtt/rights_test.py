@@ -97,6 +97,8 @@ def case_a_session_of_another_user():
         for topic in ("secret", "in/x"):
             hub.publish(topic, "x", qos=2)
         secret, _ = first.next(acknowledge=False), first.next(acknowledge=False)
+        device(home, "same", clean=False, user="lamp", password="lamp", expect=5)
+        first.unsubscribe("secret")
         lamp = device(home, "same", clean=False, user="lamp", password="lamp")
         equal(lamp.expect(PUBREL), secret.packet_id.to_bytes(2, "big"))
         equal([message.topic for message in lamp.take(1)], ["in/x"])

@@ -14,4 +14,4 @@ mqtt_cold += files('mqtt_connection_login.cc', 'mqtt_connection_retained.cc', 'p
 if has_part['jetstream']
   mqtt_cold += files('sessions/queue_sizes.cc')
 endif
-mqtt_cold += files('dropped_publishes.cc', 'orphaned_shares.cc')
+mqtt_cold += files('dropped_publishes.cc', 'orphaned_shares.cc', 'sessions/claimant.cc')

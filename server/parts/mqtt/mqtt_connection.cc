@@ -353,6 +353,9 @@ void MqttConnection::end_session() {
 }
 
 void MqttConnection::yield_session() {
+  if (!closing_ && !mqtt_account_->sessions().must_yield(
+                       details().name, origin(), queue_ == nullptr ? nullptr : &queue_->session()))
+    return;
   fail(Reason::session_taken_over, "another client with the same id has connected",
        CloseReason::duplicate_client_id);
 }

@@ -57,8 +57,8 @@ class MqttConnection final : public SocketEndpoint<MqttConnection>,
 
   // [Sessions] Another connection has the same client id.
   void yield_session();
-  // [Sessions] The session that this device was waiting for is now available.
-  void collect_session();
+  // [Sessions] The session that this device was waiting for is now available, unless there is a `refusal`.
+  void collect_session(std::string_view refusal);
   // [MqttAccount] Writes the session again after a deleted stream was recreated.
   void save_anew();
   // [MqttAccount] Its queue in memory is the longest, and `memory_limit` leaves no room.

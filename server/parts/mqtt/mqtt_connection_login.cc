@@ -36,6 +36,15 @@ uint32_t largest_safe_packet(int64_t max_payload) {
   return 1 + static_cast<uint32_t>(length.size()) + body;
 }
 
+// Returns nullopt if a token or callback has decided the login.
+std::optional<ConfiguredLogin> configured_login(const Admission& admission, const Settings& rules,
+                                                WayIn way, const std::string& user) {
+  if (!admission.by_settings() && !has_own_users(mqtt_name_of(rules.options, way)))
+    return std::nullopt;
+  const bool is_named = !admission.is_anonymous() || rules.mapped(way) || !admission.by_settings();
+  return ConfiguredLogin{is_named ? user : std::string(), way};
+}
+
 }  // namespace
 
 // A client counts against max_connections only from its CONNECT on, so silent sockets block no other client.
@@ -193,14 +202,22 @@ void MqttConnection::join() {
 }
 
 void MqttConnection::claim_session() {
+  std::unique_ptr<const Claimant> claimant;
+  if (rights_.get() != nullptr)
+    claimant = std::make_unique<Claimant>(Claimant{
+        details().identity, configured_login(admission_, reactor_.settings(), way_, details().user),
+        rights_.shared(), broker_.settings(), account().name});
+  const Sessions::Claimed claimed = mqtt_account_->sessions().claim(
+      details().name, origin(), reactor_.now_ns(), std::move(claimant));
+  if (!claimed.refusal.empty()) return collect_session(claimed.refusal);
   holds_session_ = true;
-  const Sessions::Claimed claimed =
-      mqtt_account_->sessions().claim(details().name, origin(), reactor_.now_ns());
   if (!claimed.waits) return accept_session(claimed.session, claimed.is_over);
   pauses().pause(Pause::mqtt_session);
 }
 
-void MqttConnection::collect_session() {
+void MqttConnection::collect_session(std::string_view refusal) {
+  if (!refusal.empty())
+    return refuse(Reason::not_authorized, refusal, CloseReason::duplicate_client_id);
   if (!closing_) accept_session(mqtt_account_->sessions().collect(details().name, origin()), false);
 }
 
@@ -272,12 +289,8 @@ void MqttConnection::resume() {
   Session& own = queue_->session();
   own.expiry_s = session_expiry_s_;
   const Origin self = origin();
-  own.access.set_login(std::nullopt);
-  if (admission_.by_settings() || has_own_users(mqtt_name_of(reactor_.settings().options, way_))) {
-    const bool is_named =
-        !admission_.is_anonymous() || reactor_.settings().mapped(way_) || !admission_.by_settings();
-    own.access.set_login(ConfiguredLogin{is_named ? details().user : std::string(), way_});
-  }
+  own.access.set_login(configured_login(admission_, reactor_.settings(), way_, details().user));
+  own.access.set_identity(details().identity);
   (void)set_permissions(own, rights_.shared());
   mqtt_account_->upkeep().seats().be_present(own, &self);
   queue_->resume();

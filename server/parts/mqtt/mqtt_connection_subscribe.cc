@@ -142,6 +142,7 @@ void MqttConnection::remember_filter(std::string_view filter, Way before) {
   sub.retain_as_published = granted.retain_as_published;
   sub.by_queue = granted.way != Way::live;
   sub.without_parent = lacks_shared_parent(subscriptions_, filter);
+  sub.is_parent_denied = is_parent_denied(rights_.get(), filter);
   mqtt_account_->sessions().add_weight(details().name, weight_of(sub) - weight);
   if (before != Way::live || !sub.by_queue) return;
   sub.after_seq = SessionSubscription::kNotBegun;

@@ -38,10 +38,16 @@ MqttAccount::MqttAccount(Broker& broker, const Account& account, Service& servic
              tell_device(broker, holder, [](MqttConnection& device) { device.yield_session(); });
            },
            [&broker](const Origin& waiting) {
-             tell_device(broker, waiting, [](MqttConnection& device) { device.collect_session(); });
+             tell_device(broker, waiting,
+                         [](MqttConnection& device) { device.collect_session({}); });
            },
            [&broker](const Origin& waiting) {
              tell_device(broker, waiting, [](MqttConnection& device) { device.yield_session(); });
+           },
+           [&broker](const Origin& waiting, std::string why) {
+             tell_device(broker, waiting, [why = std::move(why)](MqttConnection& device) {
+               device.collect_session(why);
+             });
            }},
           absent_owner_),
       retained_(broker.memory.new_owner(account.name, "the retained MQTT messages")),

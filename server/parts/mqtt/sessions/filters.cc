@@ -9,9 +9,7 @@
 #include "server/router/match_result.h"
 
 namespace pipit::mqtt {
-namespace {
 
-// Returns the intersection of two patterns, which must overlap.
 std::string common_pattern(std::string_view a, std::string_view b) {
   for (std::string common;; common += '.') {
     if (a == ">" || b == ">") return common.append(a == ">" ? b : a);
@@ -22,8 +20,6 @@ std::string common_pattern(std::string_view a, std::string_view b) {
     b.remove_prefix(of_b.size() + 1);
   }
 }
-
-}  // namespace
 
 std::optional<SharedFilter> split_shared(std::string_view filter) {
   constexpr std::string_view kShare = "$share/";
@@ -63,6 +59,38 @@ bool may_read(const PermissionSet* permissions, std::string_view pattern, std::s
   if (permissions == nullptr) return true;
   const std::string_view queue = router::queue_of(group);
   return permissions->may_subscribe(pattern, queue) && permissions->may_receive(subject, queue);
+}
+
+ReadRules::ReadRules(const PermissionSet& permissions)
+    : ReadRules(permissions, permissions.permissions().subscribe) {}
+
+ReadRules::ReadRules(const PermissionSet& permissions, SubjectPermissions rules)
+    : permissions_(permissions),
+      unfiltered_({.subscribe = rules}),
+      denied_(std::move(rules.deny)) {}
+
+bool ReadRules::allow(const QueueFilter& wish) const { return may_subscribe(&unfiltered_, wish); }
+
+bool ReadRules::cover(const QueueFilter& wish) const {
+  const std::string_view queue = router::queue_of(wish.group);
+  if (!allow(wish) || !permissions_.may_receive(wish.pattern, queue)) return false;
+  return std::ranges::none_of(denied_, [&](std::string_view rule) {
+    const size_t space = rule.find(' ');
+    if (space != rule.npos) {
+      const std::string_view group = rule.substr(space + 1);
+      if (queue.empty() || (group != queue && !proto::is_subset(queue, group))) return false;
+    }
+    // A filter that begins with a wildcard matches no topic that begins with '$'.
+    if (rule.starts_with('$') && !wish.pattern.starts_with('$')) return false;
+    return proto::collide(rule.substr(0, space), wish.pattern);
+  });
+}
+
+bool is_parent_denied(const PermissionSet* permissions, std::string_view filter) {
+  if (permissions == nullptr || parent_of(filter).empty()) return false;
+  const std::vector<QueueFilter> wishes = queue_filters_of(filter);
+  return wishes.size() > 1 &&
+         !may_read(permissions, wishes[1].pattern, wishes[1].group, wishes[1].pattern);
 }
 
 void add_wishes(const Session& session, const SessionSubscription& sub, QueueFilters& wishes) {

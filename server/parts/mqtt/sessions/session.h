@@ -34,6 +34,8 @@ struct SessionSubscription {
   mutable bool by_queue : 1 = false;
   // The filter is a shared "a/#", and the user may not read "a". Not stored: each connection finds it out.
   mutable bool without_parent : 1 = false;
+  // The filter is "a/#", and the session's owner may not read "a". So another user need not either: see claimant.h.
+  mutable bool is_parent_denied : 1 = false;
   // What remains of the subscription if the save for its SUBSCRIBE fails: nothing if it is new, and otherwise at most this
   // QoS. A successful save or a SUBACK calls confirm(). Not stored.
   mutable bool is_new : 1 = false;

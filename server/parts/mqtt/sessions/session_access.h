@@ -6,6 +6,7 @@
 #include <optional>
 #include <span>
 #include <string>
+#include <string_view>
 #include <utility>
 #include <vector>
 
@@ -18,6 +19,7 @@ namespace pipit::mqtt {
 struct ConfiguredLogin {
   std::string user;  // empty: the client was anonymous
   WayIn way = kMqttTcp;
+  bool operator==(const ConfiguredLogin&) const = default;
 };
 
 class SessionAccess {
@@ -32,6 +34,12 @@ class SessionAccess {
     if (!login) return;
     way_ = login->way;
     if (details_ || !login->user.empty()) details().user = login->user;
+  }
+
+  // The identity of the latest login (user_identity.h). Empty: it had none, or the record has none.
+  std::string_view identity() const { return details_ ? details_->identity : std::string_view(); }
+  void set_identity(std::string_view identity) {
+    if (details_ || !identity.empty()) details().identity = identity;
   }
 
   // With `filter_subscriptions`, the patterns that the user may read. The queue takes only these, so that other messages do
@@ -55,11 +63,13 @@ class SessionAccess {
   }
 
   // The allocated bytes, without the patterns and the shared permissions.
-  size_t extra_bytes() const { return details_ ? sizeof(Details) + details_->user.size() : 0; }
+  size_t extra_bytes() const {
+    return details_ ? sizeof(Details) + details_->user.size() + details_->identity.size() : 0;
+  }
 
  private:
   struct Details {
-    std::string user;
+    std::string user, identity;
     std::vector<std::string> readable;
     std::shared_ptr<const PermissionSet> group_permissions;
   };

@@ -9,6 +9,7 @@
 
 #include "server/accounts/account.h"
 #include "server/auth/mqtt_login_authenticator.h"
+#include "server/parts/mqtt/sessions/filters.h"
 
 namespace pipit::mqtt {
 namespace {
@@ -37,7 +38,12 @@ bool widen_readable(SessionAccess& access, const std::vector<std::string>& added
   return access.set_readable(std::move(both));
 }
 
-// Returns nullopt if the login no longer belongs to this account.
+std::vector<std::string> readable_with(const PermissionsRef& permissions) {
+  return permissions == nullptr ? std::vector<std::string>() : permissions->readable();
+}
+
+}  // namespace
+
 std::optional<PermissionsRef> configured_permissions(const Settings& settings,
                                                      const ConfiguredLogin& login,
                                                      std::string_view client_id,
@@ -64,14 +70,13 @@ std::optional<PermissionsRef> configured_permissions(const Settings& settings,
   return settings.sets->for_client(std::move(templates), &names, options.mqtt.filter_subscriptions);
 }
 
-std::vector<std::string> readable_with(const PermissionsRef& permissions) {
-  return permissions == nullptr ? std::vector<std::string>() : permissions->readable();
-}
-
-}  // namespace
-
 bool set_permissions(Session& session, const PermissionsRef& permissions) {
-  const bool has_changed = session.access.set_readable(readable_with(permissions));
+  bool has_changed = session.access.set_readable(readable_with(permissions));
+  for (const SessionSubscription& sub : session.subscriptions) {
+    const bool is_denied = is_parent_denied(permissions.get(), sub.filter);
+    has_changed |= sub.is_parent_denied != is_denied;
+    sub.is_parent_denied = is_denied;
+  }
   return set_group_permissions(session, permissions) || has_changed;
 }
 

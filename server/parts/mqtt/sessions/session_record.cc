@@ -20,7 +20,7 @@ using proto::JsonReader;
 struct OwnPart {
   std::vector<SessionSubscription> subscriptions;
   std::vector<std::string> readable;
-  std::string consumer;
+  std::string consumer, identity;
   int64_t expiry_s = Session::kNeverExpires;
   std::optional<WillMessage> will;
   std::vector<InheritedPlace> places;
@@ -55,6 +55,12 @@ constexpr proto::JsonField<SessionSubscription> kSubscriptionFields[] = {
     {"no_local", [](JsonReader& json, SessionSubscription& s) { json.read(s.no_local); }},
     {"retain_as_published",
      [](JsonReader& json, SessionSubscription& s) { json.read(s.retain_as_published); }},
+    {"parent_denied",
+     [](JsonReader& json, SessionSubscription& s) {
+       bool is_denied = false;
+       json.read(is_denied);
+       s.is_parent_denied = is_denied;
+     }},
 };
 constexpr proto::JsonShape<SessionSubscription> kSubscription{"subscription", kSubscriptionFields};
 
@@ -159,6 +165,7 @@ void write_permissions(proto::JsonWriter& json, const Session& session) {
     write_list(json, "allow", rules.allow);
     write_list(json, "deny", rules.deny);
   }
+  if (!session.access.identity().empty()) json.field("identity", session.access.identity());
   if (!session.access.login()) return;
   const auto [user, way] = *session.access.login();
   json.key("login").begin_object();
@@ -171,6 +178,7 @@ void write_permissions(proto::JsonWriter& json, const Session& session) {
 constexpr proto::JsonField<OwnPart> kOwnFields[] = {
     {"moved", [](JsonReader& json, OwnPart& o) { json.read(o.moved, kMoved, false); }},
     {"login", [](JsonReader& json, OwnPart& o) { json.read(o.login, kLogin); }},
+    {"identity", [](JsonReader& json, OwnPart& o) { json.read(o.identity); }},
     {"allow", [](JsonReader& json, OwnPart& o) { json.read(o.permissions.subscribe.allow); }},
     {"deny", [](JsonReader& json, OwnPart& o) { json.read(o.permissions.subscribe.deny); }},
     {"places", [](JsonReader& json, OwnPart& o) { json.read(o.places, kPlace, false); }},
@@ -213,6 +221,7 @@ void write_subscription(proto::JsonWriter& json, const SessionSubscription& sub)
   if (sub.id != 0) json.field("id", sub.id);
   if (sub.qos > 0 && sub.after_seq != 0) json.field("after_seq", sub.after_seq);
   if (sub.qos > 0 && sub.since_ns != 0) json.field("since", sub.since_ns);
+  if (sub.is_parent_denied) json.field("parent_denied", true);
   if (sub.no_local) json.field("no_local", true);
   if (sub.retain_as_published) json.field("retain_as_published", true);
   json.end_object();
@@ -274,6 +283,7 @@ std::optional<Session> read_session_record(std::string_view json) {
       put_subscription(session, std::move(sub));
     session.access.set_readable(std::move(record.own->readable));
     session.access.set_login(record.own->login);
+    session.access.set_identity(record.own->identity);
     if (const Permissions& rules = record.own->permissions;
         rules != Permissions() && pipit::fault_of(rules).empty())
       session.access.set_group_permissions(std::make_shared<const PermissionSet>(rules));

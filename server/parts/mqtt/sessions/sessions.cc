@@ -31,21 +31,50 @@ void Sessions::plan(const Entry& entry) {
 }
 
 Sessions::Claimed Sessions::claim(const std::string& client_id, const Origin& device,
-                                  int64_t now_ns) {
+                                  int64_t now_ns, std::unique_ptr<const Claimant> claimant) {
   const std::lock_guard lock(mutex_);
   Entry& entry = entries_[client_id];
-  entry.claimed_ns = now_ns;
   if (!entry.holder) {
+    const bool is_over = entry.parked != nullptr && end_of(entry, 0) <= now_ns;
+    if (claimant != nullptr && entry.parked != nullptr && !is_over)
+      if (std::string why = claimant->refusal_of(*entry.parked); !why.empty())
+        return {.session = nullptr, .refusal = std::move(why)};
+    entry.claimed_ns = now_ns;
     entry.holder = device;
     if (entry.parked == nullptr) return {};
     --absent_;
-    const bool over = end_of(entry, 0) <= now_ns;
-    return {std::move(entry.parked), false, over};
+    return {std::move(entry.parked), false, is_over};
   }
-  if (entry.waiting) notify_.turn_away(*entry.waiting);
-  entry.waiting = std::make_unique<Origin>(device);
+  entry.waiting.remove_if([&](const Waiting& older) {
+    if (claimant != nullptr &&
+        (older.claimant == nullptr || !claimant->is_same_user(*older.claimant)))
+      return false;
+    notify_.turn_away(older.device);
+    return true;
+  });
+  entry.waiting.push_front({device, std::move(claimant)});
   if (!is_same(entry.holder, kServer)) notify_.yield(*entry.holder);
   return {nullptr, true};
+}
+
+void Sessions::refuse_waiting(Entry& entry, const Session& session) const {
+  entry.waiting.remove_if([&](const Waiting& each) {
+    std::string why = each.claimant == nullptr ? std::string() : each.claimant->refusal_of(session);
+    if (why.empty()) return false;
+    notify_.refuse(each.device, std::move(why));
+    return true;
+  });
+}
+
+bool Sessions::must_yield(const std::string& client_id, const Origin& device, const Session* held) {
+  const std::lock_guard lock(mutex_);
+  const auto found = entries_.find(client_id);
+  if (found == entries_.end() || !is_same(found->second.holder, device)) return true;
+  Entry& entry = found->second;
+  if (entry.parked != nullptr) held = entry.parked.get();
+  if (held == nullptr) return true;
+  refuse_waiting(entry, *held);
+  return !entry.waiting.empty();
 }
 
 std::shared_ptr<Session> Sessions::collect(const std::string& client_id, const Origin& device) {
@@ -61,10 +90,7 @@ void Sessions::release(const std::string& client_id, const Origin& device,
   const auto found = entries_.find(client_id);
   if (found == entries_.end()) return;
   Entry& entry = found->second;
-  if (entry.waiting && is_same(*entry.waiting, device)) {
-    entry.waiting.reset();
-    return;
-  }
+  entry.waiting.remove_if([&](const Waiting& each) { return is_same(each.device, device); });
   if (!is_same(entry.holder, device)) return;
   if (is_same(entry.holder, kServer))
     --with_server_;
@@ -75,8 +101,12 @@ void Sessions::release(const std::string& client_id, const Origin& device,
   if (session != nullptr) count(entry, *session, absent_owner_);
   entry.holder.reset();
   entry.is_transient = false;
-  if (const std::unique_ptr<Origin> next = std::move(entry.waiting)) {
-    entry.holder = *next;
+  if (session != nullptr) refuse_waiting(entry, *session);
+  if (!entry.waiting.empty()) {
+    entry.holder = entry.waiting.front().device;
+    entry.claimed_ns = now_ns;
+    entry.waiting.pop_front();
+    for (const Waiting& older : std::exchange(entry.waiting, {})) notify_.turn_away(older.device);
     entry.parked = std::move(session);
     return notify_.hand_over(*entry.holder);
   }

@@ -1,5 +1,6 @@
 // Sessions: tracks which connection holds the session of each client id in an account. A second
-// connection with the same id takes the session over, and the first one is closed.
+// connection with the same id takes the session over, and the first one is closed. A restricted client is refused instead
+// if it may not have the session (claimant.h); the session and its holder are then not affected.
 //
 // Any thread. A device claims a session when it has logged in, and releases it when it is closed. Between the two it is
 // asked to give the session away if somebody else claims it.
@@ -9,6 +10,7 @@
 // clients and sessions stay.
 #pragma once
 #include <cstdint>
+#include <forward_list>
 #include <functional>
 #include <map>
 #include <memory>
@@ -20,6 +22,7 @@
 #include <vector>
 
 #include "server/buffers/memory/ledger.h"
+#include "server/parts/mqtt/sessions/claimant.h"
 #include "server/parts/mqtt/sessions/session.h"
 #include "server/threads/mailbox.h"
 
@@ -31,12 +34,14 @@ class Sessions {
 
   // Callbacks that notify a device on its own reactor.
   struct Notify {
-    // Another connection claims the session. The holder must close, and then call release().
+    // Another connection claims the session. If must_yield() agrees, the holder must close, and then call release().
     std::function<void(const Origin& holder)> yield;
     // The awaited session is available; the device then calls collect().
     std::function<void(const Origin& waiting)> hand_over;
     // A newer connection has replaced this waiting one.
     std::function<void(const Origin& waiting)> turn_away;
+    // The waiting device may not have the session. `why` is for the log.
+    std::function<void(const Origin& waiting, std::string why)> refuse;
   };
   // `absent` is the owner of all sessions that no device holds.
   Sessions(Notify notify, std::shared_ptr<MemoryOwner> absent)
@@ -44,10 +49,16 @@ class Sessions {
 
   struct Claimed {
     std::shared_ptr<Session> session;  // null if no session existed
-    bool waits = false;                // hand_over() or turn_away() follows
+    bool waits = false;                // hand_over(), turn_away() or refuse() follows
     bool is_over = false;              // it has expired, so the claimant must drop it
+    std::string refusal = {};          // not empty: why the device may not have the session
   };
-  Claimed claim(const std::string& client_id, const Origin& device, int64_t now_ns);
+  // `claimant` is null if the device is unrestricted.
+  Claimed claim(const std::string& client_id, const Origin& device, int64_t now_ns,
+                std::unique_ptr<const Claimant> claimant = nullptr);
+  // Refuses the waiting devices that may not have the session of `device`. Returns false if none is left, so that `device` keeps
+  // it. `held` is null if the device has no Session.
+  bool must_yield(const std::string& client_id, const Origin& device, const Session* held);
   // Call it after hand_over(). If it returns null, the device starts a new session.
   std::shared_ptr<Session> collect(const std::string& client_id, const Origin& device);
   // The device no longer holds or awaits the session. Pass `session` to keep it, or null to end it.
@@ -108,9 +119,14 @@ class Sessions {
   void for_each_absent(const std::function<void(const Session&, int64_t since_ns)>& visit) const;
 
  private:
+  struct Waiting {
+    Origin device;
+    std::unique_ptr<const Claimant> claimant;
+  };
   struct Entry {
     std::optional<Origin> holder;
-    std::unique_ptr<Origin> waiting;  // null: nobody waits, as is usual
+    // The newest first. A restricted device replaces no other user's, because it may yet be refused.
+    std::forward_list<Waiting> waiting;
     std::shared_ptr<Session> parked;  // null: the holder has it; with a holder: not collected yet
     int64_t parked_ns = 0, claimed_ns = 0;
     MemoryCharge charge;
@@ -119,6 +135,7 @@ class Sessions {
   // When the parked session of this entry expires.
   static int64_t end_of(const Entry& entry, int64_t max_ns);
   std::shared_ptr<Session> take_parked(Entry& entry);
+  void refuse_waiting(Entry& entry, const Session& session) const;
   void plan(const Entry& entry);
   static void count(Entry& entry, Session& session, const std::shared_ptr<MemoryOwner>& owner);
 
