@@ -131,7 +131,7 @@ int signal_servers(const std::string& program, const std::string& command) {
       const Result<void> reloaded = request_reload(pid);
       if (reloaded) continue;
       std::fprintf(stderr, "%s: %s\n", program.c_str(), reloaded.error().text.c_str());
-      if (reloaded.error().code != Errc::timeout) code = kExitFailed;
+      code = kExitFailed;
     } else if (const int error = send_signal(pid, *signal); error != 0) {
       std::fprintf(stderr, "%s: %s\n", program.c_str(), net::error_text(error));
       return kExitFailed;
@@ -563,6 +563,7 @@ int run_program(int argc, char** argv, int64_t health_minute_ns) {
   if (flags.test_config) {
     Result<void> loaded = Listeners(options).load_certificates(options);
     if (loaded.ok()) loaded = check_declared_streams(options);
+    if (loaded.ok() && PIPIT_JETSTREAM) loaded = check_default_store(options.jetstream);
     if (!loaded.ok()) {
       print_before_log(LogLevel::error, program, loaded.error().text);
       return kExitFailed;

@@ -110,9 +110,20 @@ def streams_that_come_back():
 def a_store_in_use():
     with (configured('jetstream { store_dir: "@DIR@/js" }\n') as server,
           ServerProcess(PIPIT, args=[*LOCAL, "-js", "-sd", server.folder / "js"]) as second):
-        code, log = second.end()
-        equal(code, 1)
-        check("is in use by another broker; give each server its own folder with `store_dir` or the -sd flag\n" in log, log)
+        second.wait_log(r"Waiting up to 20s for the store: \S+ is in use by another broker; give each server its own folder "
+                        "with `store_dir` or the -sd flag\n")
+        server.stop()
+        second.ready()
+
+
+def an_unconfirmed_reload():
+    deaf = "import signal; signal.signal(signal.SIGHUP, signal.SIG_IGN); print(flush=True); input()"
+    with subprocess.Popen([sys.executable, "-c", deaf], stdin=subprocess.PIPE, stdout=subprocess.PIPE) as other:
+        other.stdout.readline()
+        code, _, err = run("--signal", f"reload={other.pid}")
+        other.communicate(b"\n")
+    equal(code, 1)
+    check("did not confirm the reload; see its log" in err, err)
 
 
 def schedules_in_the_zone_of_the_process():
@@ -214,11 +225,12 @@ def a_callout_that_names_nobody():
 
 if __name__ == "__main__":
     tap([
+        ("--signal reload fails if no server confirms it", an_unconfirmed_reload),
         ("--signal lists the processes between which it cannot choose", signals_to_one_of_several),
         ("SIGTERM and SIGINT end a start that takes long", a_signal_during_the_start),
         ("SIGHUP changes the log and the pid file", hangup_changes_log_and_pid_file),
         ("the log names streams that come back", streams_that_come_back),
-        ("the log says what to do where a store is in use", a_store_in_use),
+        ("a start waits for a store that is in use, and the log says what to do", a_store_in_use),
         ("schedules in the zone Local go by TZ", schedules_in_the_zone_of_the_process),
         ("a cluster whose routes lead to the server itself starts", a_cluster_of_one),
         ("an import that cannot begin ends with status 2", an_import_that_cannot_begin),
@@ -229,4 +241,4 @@ if __name__ == "__main__":
         ("trusted keys without a resolver start", trusted_keys_without_a_resolver),
         ("a request for HEALTHZ may ask about remotes", health_of_remotes_by_request),
         ("an auth callout that names an unknown user starts", a_callout_that_names_nobody),
-    ])
+    ], at_once=2)

@@ -13,7 +13,7 @@ namespace pipit {
 
 // [the command] Requests a reload of the process `server` and returns when it has ended. Errc::invalid_config: the server
 // refused the configuration; the text names the cause. Errc::timeout: the process has not confirmed the signal, because it
-// is busy or an earlier version.
+// is busy, an earlier version, or in another network namespace.
 Result<void> request_reload(int server);
 
 // [the server] Answers the commands that wait for a reload.

@@ -87,7 +87,9 @@ Result<void> request_reload(int server) {
                    answer.substr(1, static_cast<size_t>(size) - 1)};
     heard = true;
   }
-  return Error{Errc::timeout, 0, kReloadWhere, "the server did not confirm the reload"};
+  return Error{Errc::timeout, 0, kReloadWhere,
+               "the server did not confirm the reload; see its log for the result, or run this "
+               "command in its network namespace"};
 }
 
 ReloadAnswer::ReloadAnswer(std::vector<std::string> answer_to) : answer_to_(std::move(answer_to)) {

@@ -18,16 +18,23 @@ from tests.support.server_process import ServerProcess, Skipped, check, equal, g
 PIPIT = os.path.realpath(sys.argv[1])
 CONFIG = 'listen: "127.0.0.1:-1"\nhttp: "127.0.0.1:-1"\njetstream { %s }\n'
 UNSHARE = ["unshare", "--user", "--map-root-user", "--mount"]
+# Runs a program with ROOT/tmp as its /tmp. What the test needs from the real /tmp stays in its place.
+PRIVATE_TMP = """
+for kept in "$ROOT" "$PWD" "$PROGRAM"; do
+  case $kept in /tmp/*) top=${kept#/tmp/}; top=${top%%/*};; *) continue;; esac
+  if [ -d "/tmp/$top" ]; then mkdir -p "$ROOT/tmp/$top"; else touch "$ROOT/tmp/$top"; fi
+  mount --rbind "/tmp/$top" "$ROOT/tmp/$top" || exit
+done
+if [ -n "$MOUNT" ]; then mount $MOUNT || exit; fi
+mount --rbind "$ROOT/tmp" /tmp && exec "$PROGRAM" "$@"
+"""
 
 
-def environment(root, **variables):
-    """TMP moves the temporary folder, as TMPDIR would, but does not ask for a temporary store."""
-    inherited = {name: value for name, value in os.environ.items() if name not in ("TMPDIR", "STATE_DIRECTORY", "XDG_STATE_HOME")}
-    return inherited | {"TMP": f"{root}/tmp", "HOME": f"{root}/home"} | {name: str(value) for name, value in variables.items()}
-
-
-def launch(root, settings="", program=PIPIT, **variables):
-    return ServerProcess(program, CONFIG % settings, env=environment(root, **variables))
+def launch(root, settings="", program=PIPIT, args=(), **variables):
+    unset = ("TMPDIR", "TMP", "TEMP", "TEMPDIR", "STATE_DIRECTORY", "XDG_STATE_HOME")
+    inherited = {name: value for name, value in os.environ.items() if name not in unset}
+    own = {"ROOT": root, "PROGRAM": os.path.realpath(shutil.which(program)), "HOME": root / "home"} | variables
+    return ServerProcess(root / "wrapper", CONFIG % settings, args, env=inherited | {name: str(value) for name, value in own.items()})
 
 
 def run(root, *streams, **how):
@@ -36,27 +43,29 @@ def run(root, *streams, **how):
         for name in streams:
             api(client, f"STREAM.CREATE.{name}", {"name": name})
         names = api(client, "STREAM.NAMES")["streams"] or []
-        folder = Path(server.json("/jsz")["config"]["store_dir"]).parent.relative_to(root)
-        return names, str(folder), "Temporary storage" in server.stop()[1]
+        folder = Path(server.json("/jsz")["config"]["store_dir"]).parent
+        return names, str(folder).removeprefix(str(root))[1:], "Temporary storage" in server.stop()[1]
 
 
-def refusal(root, **how):
-    with launch(root, **how) as server:
-        status, log = server.end()
-    check(status == 1 and "-sd" in log, log)
-    return log
+def refuses(root, text, **how):
+    for args in ["-t"], []:
+        with launch(root, args=args, **how) as server:
+            status, log = server.end()
+        check(status == 1 and "-sd" in log and text in log, log)
 
 
 def survives_a_reboot(root):
+    with launch(root, args=["-t"]) as tested:
+        equal((tested.end()[0], (root / "home").exists()), (0, False))
     equal(run(root, "A"), (["A"], "home/.local/state/pipit", False))
-    equal(list((root / "tmp").iterdir()), [])
+    check(not (root / "tmp/nats").exists())
     equal(run(root)[0], ["A"])
 
 
 def by_environment(root):
     equal(run(root, XDG_STATE_HOME=root / "xdg")[1], "xdg/pipit")
     equal(run(root, XDG_STATE_HOME=root / "xdg", STATE_DIRECTORY=f"{root}/first:{root}/second")[1], "first")
-    equal(run(root, STATE_DIRECTORY=root / "first", TMPDIR=root / "tmp"), ([], "tmp/nats", True))
+    equal(run(root, STATE_DIRECTORY=root / "first", TMPDIR="/tmp"), ([], "tmp/nats", True))
     equal(run(root)[1], "home/.local/state/pipit")  # an empty temporary store does not count
 
 
@@ -69,51 +78,71 @@ def by_domain(root):
 
 
 def keeps_old_streams(root):
-    run(root, "D", settings="domain: d", TMPDIR=root / "tmp")
+    run(root, "D", settings="domain: d", TMPDIR="/tmp")
     equal(run(root, settings="domain: d"), (["D"], "tmp/nats-d", True))
-    run(root, "A", TMPDIR=root / "tmp")
+    run(root, "A", TMPDIR="/tmp")
     equal(run(root), (["A"], "tmp/nats", True))
 
 
 def keeps_those_of_nats_server(root):
     if not genuine_server():
         raise Skipped("no nats-server")
-    run(root, "A", program=genuine_server(), TMPDIR=root / "tmp")
+    run(root, "A", program=genuine_server(), TMPDIR="/tmp")
     equal(run(root), (["A"], "tmp/nats", True))
 
 
 def streams_in_both(root):
     run(root, "NEW")
-    equal(run(root, "OLD", TMPDIR=root / "tmp")[0], ["OLD"])
-    check(f"both {root}/tmp/nats and {root}/home/.local/state/pipit hold streams" in refusal(root))
-    equal(run(root, TMPDIR=root / "tmp")[0], ["OLD"])
+    equal(run(root, "OLD", TMPDIR="/tmp")[0], ["OLD"])
+    refuses(root, f"both /tmp/nats and {root}/home/.local/state/pipit hold streams")
+    equal(run(root, TMPDIR="/tmp")[0], ["OLD"])
 
 
 def unusable_state_folder(root):
     (root / "file").touch()
-    check(f"cannot write to {root}/file/" in refusal(root, HOME=root / "file"))
-    check("HOME is not set" in refusal(root, HOME=""))
-    with ServerProcess(PIPIT, CONFIG % "", ["-sd", str(root / "chosen")], env=environment(root, HOME="")) as server:
-        equal(server.ready().json("/jsz")["config"]["store_dir"], f"{root}/chosen/jetstream")
+    refuses(root, f"cannot write to {root}/file/", HOME=root / "file")
+    refuses(root, f"{root}/file/nats", TMPDIR=root / "file")
+    refuses(root, "HOME is not set", HOME="")
+    equal(run(root, args=["-sd", root / "chosen"], HOME="")[1], "chosen")
 
 
 def on_a_volume(root):
-    if not shutil.which("unshare") or subprocess.run([*UNSHARE, "true"], check=False, capture_output=True).returncode:
-        raise Skipped("no file system can be mounted here")
-    wrapper = root / "mounted"
-    wrapper.write_text(f"""#!/bin/sh\nexec {" ".join(UNSHARE)} sh -c 'mount $MOUNT && exec "$@"' sh {PIPIT} "$@"\n""")
-    wrapper.chmod(0o755)
     for folder in "volume", "tmp/nats/jetstream":
         (root / folder).mkdir(parents=True)
     for mount, settings in ((f"-t tmpfs none {root}/tmp/nats", ""), (f"-t tmpfs none {root}/tmp/nats/jetstream", ""),
                             (f"--bind {root}/volume {root}/tmp/nats", "domain: d")):
-        equal(run(root, program=wrapper, settings=settings, MOUNT=mount), ([], "tmp/nats", False))
+        equal(run(root, settings=settings, MOUNT=mount), ([], "tmp/nats", False))
+
+
+def temporary_folder_as_in_go(root):
+    (root / "other").mkdir()
+    run(root, "OLD", TMPDIR="/tmp")
+    for name in "TMP", "TEMP", "TEMPDIR":
+        equal(run(root, **{name: root / "other"}), (["OLD"], "tmp/nats", True))
+    equal(run(root, "NEW", TMPDIR=root / "late"), (["NEW"], "late/nats", True))
+    equal(run(root, TMPDIR=root / "late")[0], ["NEW"])
+
+
+def stores_of_earlier_releases(root):
+    """They followed TMP, and used /tmp in place of a missing TMPDIR."""
+    run(root, "A", args=["-sd", "/tmp/nats"])
+    equal(run(root, TMPDIR=root / "missing"), (["A"], "tmp/nats", True))
+    run(root, "B", args=["-sd", root / "other/nats"])
+    equal(run(root, TMP=root / "other"), (["B"], "other/nats", True))
+    (root / "empty").mkdir()
+    run(root, "C", args=["-sd", root / "home/.local/state/pipit"])
+    equal(run(root, TMP=root / "empty")[0], ["C"])
 
 
 def in_a_folder(case):
+    if not shutil.which("unshare") or subprocess.run([*UNSHARE, "true"], check=False, capture_output=True).returncode:
+        raise Skipped("no file system can be mounted here")
     with tempfile.TemporaryDirectory() as folder:
         root = Path(folder).resolve()
         (root / "tmp").mkdir()
+        (root / "private_tmp").write_text(PRIVATE_TMP)
+        (root / "wrapper").write_text(f'#!/bin/sh\nexec {" ".join(UNSHARE)} sh "$ROOT/private_tmp" "$@"\n')
+        (root / "wrapper").chmod(0o755)
         case(root)
 
 
@@ -123,6 +152,8 @@ tap([(name, partial(in_a_folder, case)) for name, case in [
     ("a domain has a folder of its own", by_domain),
     ("streams in the temporary folder stay in use", keeps_old_streams),
     ("so do those of nats-server", keeps_those_of_nats_server),
-    ("streams in both folders stop the start", streams_in_both),
+    ("streams in both folders stop the start and -t", streams_in_both),
     ("so does an unusable state folder", unusable_state_folder),
+    ("the temporary folder is TMPDIR or /tmp, even if it is missing", temporary_folder_as_in_go),
+    ("a store that an earlier release has put elsewhere stays in use", stores_of_earlier_releases),
     ("a volume in the temporary folder is used", on_a_volume)]], at_once=3)

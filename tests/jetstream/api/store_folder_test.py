@@ -45,10 +45,9 @@ def by_domain(pipit):
             with NatsClient(hub.port()) as client:
                 api(client, "STREAM.CREATE.A", {"name": "A"})
             with start_in(temporary, "new") as new:
-                check("nats/jetstream/pipit is in use by another broker" in (log := new.end()[1]))
-                check(f"or create the folder {temporary}/nats-new" in log, log)
+                new.wait_log(f"nats/jetstream/pipit is in use by another broker.* or create the folder {temporary}/nats-new")
             with start_in(temporary, "early") as second:
-                check("is in use" in (log := second.end()[1]) and "create the folder" not in log, log)
+                second.wait_log("is in use by another broker; .* or the -sd flag\n")
         with start_in(temporary, "new") as new, start_in(temporary, "early") as early:
             equal([folder_of(new), folder_of(early)], ["nats", "nats-early"])
 

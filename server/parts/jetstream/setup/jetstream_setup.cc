@@ -14,6 +14,7 @@
 #include <iterator>
 #include <memory>
 #include <string>
+#include <thread>
 #include <vector>
 
 #include "protocol/decimal.h"
@@ -167,6 +168,31 @@ void tell(const Broker& broker, const js::Settings& settings) {
            : "every " + std::to_string(settings.sync_interval_ns / 1'000'000) + " ms"));
 }
 
+std::string advice_for_locked_store(const Broker& broker) {
+  std::string advice = "; give each server its own folder with `store_dir` or the -sd flag";
+  if (const DefaultStore& chosen = broker.default_store; chosen.domain_dir != chosen.dir)
+    advice += ", or create the folder " + chosen.domain_dir;
+  return advice;
+}
+
+// A stopping server closes its ports before its store, so a quick restart finds the store locked. Nothing shows whether the
+// holder stops, so the wait exceeds the sum of a stop's time limits. Opening the store then reports any error.
+void await_store_lock(const Broker& broker, const std::string& folder) {
+  constexpr std::chrono::seconds kLockPatience(20);
+  constexpr std::chrono::milliseconds kLockPause(20);
+  const auto began = std::chrono::steady_clock::now();
+  for (bool is_logged = false;; std::this_thread::sleep_for(kLockPause)) {
+    const auto locked = js::store::DiskVfs::open_directory(js::Storage::store_folder(folder));
+    const auto waited = std::chrono::steady_clock::now() - began;
+    if (locked || locked.error().sys_errno != EWOULDBLOCK || waited >= kLockPatience) return;
+    if (is_logged || waited < std::chrono::seconds(1)) continue;
+    is_logged = true;
+    broker.log.line(LogLevel::warning, "Waiting up to " + std::to_string(kLockPatience.count()) +
+                                           "s for the store: " + locked.error().text +
+                                           advice_for_locked_store(broker));
+  }
+}
+
 }  // namespace
 
 void start_jetstream(Broker& broker, js::JetStream& jetstream) {
@@ -205,6 +231,7 @@ Result<std::unique_ptr<js::JetStream>> open_jetstream(Broker& broker, size_t des
       why.text += "; name another folder with `store_dir` or the -sd flag";
     return why;
   }
+  if (settings.folder != kNoDisk) await_store_lock(broker, settings.folder);
   if (settings.max->file < 0) {
     settings.disk = disk_space(settings.folder);
     settings.max->file = js::default_file_limit(*settings.disk, 0);
@@ -217,10 +244,7 @@ Result<std::unique_ptr<js::JetStream>> open_jetstream(Broker& broker, size_t des
   auto opened = js::JetStream::open(std::move(settings));
   const auto failed = [&](Error why) {
     why.text = place + "cannot open the store in " + folder + ": " + why.text;
-    if (why.sys_errno != EWOULDBLOCK) return why;
-    why.text += "; give each server its own folder with `store_dir` or the -sd flag";
-    if (const DefaultStore& chosen = broker.default_store; chosen.domain_dir != chosen.dir)
-      why.text += ", or create the folder " + chosen.domain_dir;
+    if (why.sys_errno == EWOULDBLOCK) why.text += advice_for_locked_store(broker);
     return why;
   };
   if (!opened) return failed(opened.take_error());

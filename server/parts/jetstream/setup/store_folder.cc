@@ -12,6 +12,7 @@
 #include "server/config/config_origins.h"
 #include "server/files/file_path.h"
 #include "transport/platform/file.h"
+#include "transport/platform/process.h"
 
 namespace pipit {
 namespace {
@@ -64,6 +65,13 @@ bool has_pipit_streams(const std::string& store_dir) {
 }
 
 StorePlace StorePlace::temporary() {
+  if (kWindowsPaths) return former_temporary();
+  std::filesystem::path folder = net::environment_variable("TMPDIR").value_or("");
+  if (folder.empty()) folder = "/tmp";
+  return {(folder / "nats").string(), folder.string()};
+}
+
+StorePlace StorePlace::former_temporary() {
   std::error_code error;
   std::filesystem::path folder = std::filesystem::temp_directory_path(error);
   if (error) folder = "/tmp";
@@ -94,7 +102,7 @@ Result<void> require_store_dir(const Broker& broker) {
                place_of(broker.options, options.enabled) +
                    "JetStream needs a store_dir: name a folder, or \":memory:\" to use no disk. "
                    "Pipit 0.7 and earlier used " +
-                   StorePlace::temporary().store_dir(options.domain)};
+                   StorePlace::former_temporary().store_dir(options.domain)};
 }
 
 }  // namespace pipit

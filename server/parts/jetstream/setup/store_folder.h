@@ -30,8 +30,10 @@ struct StorePlace {
   std::string common;  // the `store_dir` without a JetStream domain
   std::string parent;  // of the folders "nats-<domain>"
 
-  // nats-server's: "nats" in the folder for temporary files.
+  // nats-server's: "nats" in $TMPDIR or else /tmp, whether that folder exists or not. On Windows, in the system's temporary folder.
   static StorePlace temporary();
+  // What Pipit 0.8 and earlier used instead. It also follows TMP, TEMP and TEMPDIR, and replaces a missing folder with /tmp.
+  static StorePlace former_temporary();
 
   // The folder of `domain`, or `common` if that is empty.
   std::string own(std::string domain) const;
