@@ -50,6 +50,12 @@ bool parse_whole(std::string_view digits, Integer& out) {
   return true;
 }
 
+std::string cannot_unmarshal(std::string_view found, std::string_view place,
+                             std::string_view type) {
+  std::string text = "json: cannot unmarshal ";
+  return text.append(found).append(" into ").append(place).append(" of type ").append(type);
+}
+
 }  // namespace
 
 char JsonReader::peek() {
@@ -98,27 +104,44 @@ std::string_view JsonReader::raw() {
 }
 
 void JsonReader::abort(std::string fault) {
-  fault_ = std::move(fault);
+  if (fault_.empty()) fault_ = std::move(fault);
   aborted_ = true;
 }
 
-std::string JsonReader::describe(std::string_view found, std::string_view type) const {
-  std::string text = "json: cannot unmarshal ";
-  text += found;
-  text += " into Go ";
-  if (path_.empty()) {
-    text += "value";
-  } else {
-    text += "struct field ";
-    text += struct_;
-    for (const std::string_view name : path_) (text += '.') += name;
+// Returns a path such as ".sources.1.name", with names escaped as in a JSON pointer. It reads the text
+// again, so that requests without a fault do not have to track their position.
+std::string JsonReader::path_to(size_t at) const {
+  JsonReader walk(text_, false);
+  std::string path, name;
+  for (char bracket = walk.peek(); walk.at_ < at && (bracket == '[' || bracket == '{');
+       bracket = walk.peek()) {
+    size_t start = ++walk.at_;
+    for (size_t index = 0; walk.at_ <= at; ++index) {
+      if (!(bracket == '[' ? walk.next_element() : walk.next_member(name))) return path;
+      if (bracket == '[') name = std::to_string(index);
+      start = walk.at_;
+      walk.skip();
+    }
+    walk.at_ = start;
+    path += '.';
+    for (const char c : name) {
+      path += c == '/' ? '~' : c;
+      if (c == '~' || c == '/') path += c == '~' ? '0' : '1';
+    }
   }
-  text += " of type ";
-  return text += type;
+  return path;
 }
 
-void JsonReader::mismatch(std::string_view found, std::string_view type) {
-  if (fault_.empty()) fault_ = describe(found, type);
+void JsonReader::mismatch(std::string_view found, std::string_view type, size_t at) {
+  if (!fault_.empty()) return;
+  const std::string path = path_to(at);
+  std::string place = "Go value";
+  if (!path.empty()) {
+    // Go takes any path that ends with a number for that of an element.
+    const bool is_element = path.back() != '.' && path[path.find_last_not_of("0123456789")] == '.';
+    place.assign(is_element ? "" : "Go struct field ").append(root_).append(path);
+  }
+  fault_ = cannot_unmarshal(found, place, type);
 }
 
 void JsonReader::unknown_member(std::string_view name) {
@@ -153,7 +176,7 @@ bool JsonReader::number(std::string_view& digits, std::string_view type) {
     digits = raw();
     return true;
   }
-  mismatch(found, type);
+  mismatch(found, type, at_);
   skip();
   return false;
 }
@@ -164,45 +187,47 @@ void JsonReader::read(bool& out) {
   if (kind(c) == "bool") {
     out = c == 't';
   } else {
-    mismatch(kind(c), "bool");
+    mismatch(kind(c), "bool", at_);
   }
   skip();
 }
 
 void JsonReader::read(std::string& out) {
-  if (take_literal_null()) return;
+  if (std::optional<std::string> text = string_of("string")) out = *std::move(text);
+}
+
+std::optional<std::string> JsonReader::string_of(std::string_view type) {
+  if (take_literal_null()) return std::nullopt;
   const char c = peek();
-  if (c == '"') {
-    out = string();
-    return;
-  }
-  mismatch(kind(c), "string");
+  if (c == '"') return string();
+  mismatch(kind(c), type, at_);
   skip();
+  return std::nullopt;
 }
 
 std::optional<std::string> JsonReader::string_or_abort() {
   if (take_literal_null()) return std::string();
   if (peek() == '"') return string();
-  abort(describe(kind(peek()), "string"));
+  abort(cannot_unmarshal(kind(peek()), "Go value", "string"));
   return std::nullopt;
 }
 
 void JsonReader::read(int64_t& out, std::string_view type) {
   std::string_view digits;
   if (number(digits, type) && !parse_whole(digits, out))
-    mismatch("number " + std::string(digits), type);
+    mismatch("number " + std::string(digits), type, at_ - 1);
 }
 
 void JsonReader::read(int32_t& out) {
   std::string_view digits;
   if (number(digits, "int32") && !parse_whole(digits, out))
-    mismatch("number " + std::string(digits), "int32");
+    mismatch("number " + std::string(digits), "int32", at_ - 1);
 }
 
 void JsonReader::read(uint64_t& out) {
   std::string_view digits;
   if (number(digits, "uint64") && !parse_whole(digits, out))
-    mismatch("number " + std::string(digits), "uint64");
+    mismatch("number " + std::string(digits), "uint64", at_ - 1);
 }
 
 template <class T>
@@ -245,7 +270,7 @@ bool JsonReader::begin(char bracket, std::string_view type, std::string_view pre
     ++at_;
     return true;
   }
-  mismatch(kind(c), std::string(prefix) += type);
+  mismatch(kind(c), std::string(prefix) += type, at_);
   skip();
   return false;
 }

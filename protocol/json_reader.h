@@ -44,7 +44,7 @@ template <class T>
 struct JsonField {
   std::string_view name;
   void (*read)(JsonReader&, T&);
-  // The Go struct that is embedded in the outer one and holds the field; faults name it.
+  // The Go struct that is embedded in the outer one and holds the field.
   std::string_view embedded = {};
 };
 
@@ -88,10 +88,12 @@ class JsonReader {
 
   // For types that decode themselves: the bytes of the value that is due, quotes and all.
   std::string_view raw();
-  // Ends the decoding with this fault, which takes precedence over those noted before.
+  // Ends the decoding with this fault, unless one was noted before.
   void abort(std::string fault);
   // abort() if the value is no string, in Go's words for a string inside a decoder of its own.
   std::optional<std::string> string_or_abort();
+  // For a Go `type` that is written as a string. Returns nothing for null, and after a fault.
+  std::optional<std::string> string_of(std::string_view type);
   bool is_null();
 
  private:
@@ -100,8 +102,9 @@ class JsonReader {
   template <class T>
   void read_list(std::vector<T>& out);
   void skip();
-  void mismatch(std::string_view found, std::string_view type);
-  std::string describe(std::string_view found, std::string_view type) const;
+  // `at`: the offset of a byte of the value, and the first one for an array or object.
+  void mismatch(std::string_view found, std::string_view type, size_t at);
+  std::string path_to(size_t at) const;
   void unknown_member(std::string_view name);
   // Reads a number; false if the value is something else, which is noted as a fault.
   bool number(std::string_view& digits, std::string_view type);
@@ -116,8 +119,7 @@ class JsonReader {
   bool strict_;
   bool aborted_ = false;
   std::string fault_;
-  std::string_view struct_;             // the Go struct that the current field belongs to
-  std::vector<std::string_view> path_;  // names from the outermost struct to the current field
+  std::string_view root_;  // the outermost Go struct
 };
 
 // Decodes a request's body: one JSON value after another into the same `out` (none at all is fine),
@@ -130,8 +132,7 @@ std::string read_json_request(std::string_view body, bool strict, T& out,
 template <class T>
 void JsonReader::read(T& out, const JsonShape<T>& shape) {
   if (take_literal_null() || !begin('{', shape.type, "server.")) return;
-  const std::string_view outer = struct_;
-  const size_t depth = path_.size();
+  if (root_.empty()) root_ = shape.type;
   std::string name;
   while (!aborted_ && next_member(name)) {
     const JsonField<T>* match = nullptr;
@@ -144,13 +145,7 @@ void JsonReader::read(T& out, const JsonShape<T>& shape) {
       skip();
       continue;
     }
-    struct_ = shape.type;
-    if (!match->embedded.empty()) path_.push_back(match->embedded);
-    path_.push_back(match->name);
     match->read(*this, out);
-    if (aborted_) return;
-    path_.resize(depth);
-    struct_ = outer;
   }
 }
 
@@ -218,13 +213,10 @@ std::string read_json_request(std::string_view body, bool strict, T& out,
   if (strict) return fault;
   const JsonScan scan = scan_json(body);
   if (scan.end == JsonScan::End::fault) return scan.fault;
-  if (scan.end != JsonScan::End::value) {
-    // Go's scanner is given a blank behind the end, which a word or a number does not take.
-    const JsonScan behind = scan_json(std::string(body) + ' ');
-    return behind.end == JsonScan::End::fault ? behind.fault : "unexpected end of JSON input";
-  }
-  for (const char c : body.substr(scan.size))
-    if (!is_json_blank(c)) return invalid_character(c, "after top-level value");
+  if (scan.end != JsonScan::End::value) return "unexpected end of JSON input";
+  for (size_t at = scan.size; at < body.size(); ++at)
+    if (!is_json_blank(body[at]))
+      return invalid_character(body.substr(at), "after top-level value");
   JsonReader reader(body.substr(0, scan.size), false);
   reader.read(out, shape);
   return reader.fault();

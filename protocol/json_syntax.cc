@@ -1,7 +1,10 @@
 #include "protocol/json_syntax.h"
 
+#include <algorithm>
+
 #include "protocol/ascii.h"
 #include "protocol/quote.h"
+#include "protocol/utf8.h"
 
 namespace pipit::proto {
 namespace {
@@ -12,6 +15,11 @@ constexpr bool is_hex(char c) {
   return is_digit(c) || (c >= 'a' && c <= 'f') || (c >= 'A' && c <= 'F');
 }
 
+// A byte that is not UTF-8 counts as one character.
+std::string_view first_character(std::string_view text) {
+  return text.substr(0, std::max<size_t>(utf8_sequence_size(text), 1));
+}
+
 // Walks over `text`; each function returns false once `scan` says how it ended.
 class Scanner {
  public:
@@ -20,9 +28,11 @@ class Scanner {
 
  private:
   bool fault(std::string_view context) {
-    scan_ = {End::fault, at_, invalid_character(text_[at_], context)};
+    const std::string_view character = first_character(text_.substr(at_));
+    scan_ = {End::fault, at_ + character.size() - 1, invalid_character(character, context)};
     return false;
   }
+  bool invalid_escape(size_t start, size_t size);
   // Is there a byte at `at_`?
   bool more() {
     if (at_ < text_.size()) return true;
@@ -42,7 +52,7 @@ class Scanner {
   bool member_name();
   bool string();
   bool number();
-  bool digits(std::string_view context);
+  bool digits();
   bool word(std::string_view rest, std::string_view name);
 
   std::string_view text_;
@@ -52,7 +62,10 @@ class Scanner {
 };
 
 bool Scanner::open(char bracket) {
-  if (open_.size() == kJsonDepthMax) return fault("exceeded max depth");
+  if (open_.size() == kJsonDepthMax) {
+    scan_ = {End::fault, at_, "exceeded max depth"};
+    return false;
+  }
   open_ += bracket;
   ++at_;
   return true;
@@ -121,6 +134,26 @@ bool Scanner::member_name() {
   return true;
 }
 
+bool Scanner::invalid_escape(size_t start, size_t size) {
+  const std::string_view escape = text_.substr(start, size);
+  // Go uses backquotes if every character is visible, and is not itself a backquote.
+  bool is_visible = escape.find_first_of("` ") == std::string_view::npos;
+  for (std::string_view rest = escape; is_visible && !rest.empty();) {
+    const std::string_view character = first_character(rest);
+    std::string shown;
+    append_escaped(shown, character, '`');
+    is_visible = character == "\\" || (shown == character && character != "\xEF\xBF\xBD");
+    rest.remove_prefix(character.size());
+  }
+  std::string text = "invalid escape sequence ";
+  if (is_visible)
+    text.append("`").append(escape).append("`");
+  else
+    append_quoted(text, escape);
+  scan_ = {End::fault, start + escape.size() - 1, text + " in string"};
+  return false;
+}
+
 bool Scanner::string() {
   for (++at_; more(); ++at_) {
     const char c = text_[at_];
@@ -128,25 +161,25 @@ bool Scanner::string() {
       ++at_;
       return true;
     }
-    if (static_cast<unsigned char>(c) < 0x20) return fault("in string literal");
+    if (static_cast<unsigned char>(c) < 0x20) return fault("in string");
     if (c != '\\') continue;
-    ++at_;
+    const size_t start = at_++;
     if (!more()) return false;
     if (std::string_view("bfnrt\\/\"").find(text_[at_]) != std::string_view::npos) continue;
-    if (text_[at_] != 'u') return fault("in string escape code");
+    if (text_[at_] != 'u') return invalid_escape(start, 2);
     for (int i = 0; i < 4; ++i) {
       ++at_;
       if (!more()) return false;
-      if (!is_hex(text_[at_])) return fault("in \\u hexadecimal character escape");
+      if (!is_hex(text_[at_])) return invalid_escape(start, 6);
     }
   }
   return false;
 }
 
 // One digit and all that follow it.
-bool Scanner::digits(std::string_view context) {
+bool Scanner::digits() {
   if (!more()) return false;
-  if (!is_digit(text_[at_])) return fault(context);
+  if (!is_digit(text_[at_])) return fault("in numeric literal");
   while (at_ < text_.size() && is_digit(text_[at_])) ++at_;
   return true;
 }
@@ -158,17 +191,17 @@ bool Scanner::number() {
   if (at("-")) ++at_;
   if (at("0")) {
     ++at_;
-  } else if (!digits("in numeric literal")) {
+  } else if (!digits()) {
     return false;
   }
   if (at(".")) {
     ++at_;
-    if (!digits("after decimal point in numeric literal")) return false;
+    if (!digits()) return false;
   }
   if (at("eE")) {
     ++at_;
     if (at("+-")) ++at_;
-    if (!digits("in exponent of numeric literal")) return false;
+    if (!digits()) return false;
   }
   return true;
 }
@@ -202,18 +235,9 @@ JsonScan Scanner::run() {
 
 JsonScan scan_json(std::string_view text) { return Scanner(text).run(); }
 
-std::string invalid_character(char c, std::string_view context) {
-  // Go takes the byte for a code point.
-  const auto byte = static_cast<unsigned char>(c);
-  std::string rune;
-  if (byte < 0x80) {
-    rune = c;
-  } else {
-    rune += static_cast<char>(0xC0 | byte >> 6);
-    rune += static_cast<char>(0x80 | (byte & 0x3F));
-  }
+std::string invalid_character(std::string_view text, std::string_view context) {
   std::string out = "invalid character '";
-  append_escaped(out, rune, '\'');
+  append_escaped(out, first_character(text), '\'');
   out += "' ";
   out += context;
   return out;

@@ -17,7 +17,7 @@ struct JsonScan {
     value,      // `size` bytes, leading blanks among them, hold one value
     blank,      // nothing but blanks
     truncated,  // the text ends inside a value
-    fault,      // `fault` says what is wrong with the byte at `size`
+    fault,      // `fault` says what is wrong with the text that ends with the byte at `size`
   };
   End end = End::blank;
   size_t size = 0;
@@ -30,7 +30,7 @@ JsonScan scan_json(std::string_view text);
 // Blank, tab, line feed or carriage return: what may stand between tokens.
 constexpr bool is_json_blank(char c) { return c == ' ' || c == '\t' || c == '\n' || c == '\r'; }
 
-// "invalid character 'x' " and `context`: a fault of the grammar.
-std::string invalid_character(char c, std::string_view context);
+// "invalid character 'x' " and `context`: a fault of the grammar. `text` begins with that character.
+std::string invalid_character(std::string_view text, std::string_view context);
 
 }  // namespace pipit::proto

@@ -152,10 +152,9 @@ constexpr JsonField<StreamConfig> kConfigFields[] = {
 // The fields of a struct that Outer embeds, as fields of Outer.
 template <class Outer, StreamConfig Outer::*Member, size_t... I>
 constexpr std::array<JsonField<Outer>, sizeof...(I)> embed(std::index_sequence<I...>) {
-  return {JsonField<Outer>{
-      kConfigFields[I].name,
-      [](JsonReader& json, Outer& outer) { kConfigFields[I].read(json, outer.*Member); },
-      "StreamConfig"}...};
+  return {JsonField<Outer>{kConfigFields[I].name, [](JsonReader& json, Outer& outer) {
+                             kConfigFields[I].read(json, outer.*Member);
+                           }}...};
 }
 
 template <class Outer, StreamConfig Outer::*Member, size_t kOwn>
@@ -298,13 +297,14 @@ void read_timestamp(JsonReader& json, std::optional<proto::Timestamp>& out) {
     out.reset();
     return;
   }
-  const std::string_view raw = json.raw();
-  if (raw.size() < 2 || raw.front() != '"')
-    return json.abort("Time.UnmarshalJSON: input is not a JSON string");
+  const std::optional<std::string> text = json.string_of("time.Time");
+  if (!text) return;
   std::string fault;
-  out = proto::parse_rfc3339(raw.substr(1, raw.size() - 2), fault);
+  out = proto::parse_rfc3339(*text, fault);
   if (!out) json.abort(std::move(fault));
 }
+
+void read_stream_request(JsonReader& json, StreamConfigRequest& out) { json.read(out, kRequest); }
 
 void write_transforms(JsonWriter& json, const std::vector<SubjectTransformConfig>& list) {
   json.begin_array();

@@ -48,6 +48,7 @@ std::string write_stored_stream(const StoredStream& stream);
 std::optional<StoredStream> read_stored_stream(std::string_view text);
 
 // For structures that contain these (requests to restore, mirrorInfo of responses).
+void read_stream_request(proto::JsonReader& json, StreamConfigRequest& out);
 void read_timestamp(proto::JsonReader& json, std::optional<proto::Timestamp>& out);
 void write_transforms(proto::JsonWriter& json, const std::vector<SubjectTransformConfig>& list);
 

@@ -12,16 +12,14 @@ using proto::JsonShape;
 using proto::read_json_request;
 
 constexpr JsonField<ListRequest> kListFields[] = {
-    {"offset", [](JsonReader& json, ListRequest& r) { json.read(r.offset, "int"); },
-     "ApiPagedRequest"},
+    {"offset", [](JsonReader& json, ListRequest& r) { json.read(r.offset, "int"); }},
     {"subject", [](JsonReader& json, ListRequest& r) { json.read(r.subject); }},
 };
 constexpr JsonShape<ListRequest> kList{"JSApiStreamListRequest", kListFields};
 constexpr JsonShape<ListRequest> kNames{"JSApiStreamNamesRequest", kListFields};
 
 constexpr JsonField<ConsumersRequest> kConsumersFields[] = {
-    {"offset", [](JsonReader& json, ConsumersRequest& r) { json.read(r.offset, "int"); },
-     "ApiPagedRequest"},
+    {"offset", [](JsonReader& json, ConsumersRequest& r) { json.read(r.offset, "int"); }},
 };
 constexpr JsonShape<ConsumersRequest> kConsumers{"JSApiConsumersRequest", kConsumersFields};
 
@@ -49,8 +47,7 @@ constexpr JsonField<ReplayRequest> kReplayFields[] = {
 constexpr JsonShape<ReplayRequest> kReplay{"ReplayRequest", kReplayFields};
 
 constexpr JsonField<StreamInfoRequest> kInfoFields[] = {
-    {"offset", [](JsonReader& json, StreamInfoRequest& r) { json.read(r.offset, "int"); },
-     "ApiPagedRequest"},
+    {"offset", [](JsonReader& json, StreamInfoRequest& r) { json.read(r.offset, "int"); }},
     {"deleted_details",
      [](JsonReader& json, StreamInfoRequest& r) { json.read(r.deleted_details); }},
     {"subjects_filter",

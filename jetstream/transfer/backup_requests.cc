@@ -24,10 +24,10 @@ constexpr JsonField<SnapshotRequest> kSnapshotFields[] = {
 constexpr JsonShape<SnapshotRequest> kSnapshot{"JSApiStreamSnapshotRequest", kSnapshotFields};
 
 struct RestoreRequest {
-  std::string_view config = "{}";
+  StreamConfigRequest stream;
 };
 constexpr JsonField<RestoreRequest> kRestoreFields[] = {
-    {"config", [](JsonReader& json, RestoreRequest& r) { r.config = json.raw(); }},
+    {"config", [](JsonReader& json, RestoreRequest& r) { read_stream_request(json, r.stream); }},
     {"state", [](JsonReader& json, RestoreRequest&) { (void)json.raw(); }},
 };
 constexpr JsonShape<RestoreRequest> kRestore{"JSApiStreamRestoreRequest", kRestoreFields};
@@ -40,11 +40,8 @@ std::string read_snapshot_request(std::string_view body, bool strict, SnapshotRe
 
 std::string read_restore_request(std::string_view body, bool strict, StreamConfig& out) {
   RestoreRequest request;
-  if (std::string fault = proto::read_json_request(body, strict, request, kRestore); !fault.empty())
-    return fault;
-  StreamConfigRequest config;
-  std::string fault = read_stream_request(request.config, strict, config);
-  out = std::move(config.config);
+  std::string fault = proto::read_json_request(body, strict, request, kRestore);
+  out = std::move(request.stream.config);
   return fault;
 }
 

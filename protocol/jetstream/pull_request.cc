@@ -10,7 +10,6 @@ namespace {
 
 using proto::JsonReader;
 
-constexpr std::string_view kEmbeddedGroup = "PriorityGroup";
 constexpr proto::JsonField<PullRequest> kPullFields[] = {
     {"expires", [](JsonReader& json, PullRequest& r) { json.read(r.expires_ns, "time.Duration"); }},
     {"batch", [](JsonReader& json, PullRequest& r) { json.read(r.batch, "int"); }},
@@ -18,14 +17,11 @@ constexpr proto::JsonField<PullRequest> kPullFields[] = {
     {"no_wait", [](JsonReader& json, PullRequest& r) { json.read(r.no_wait); }},
     {"idle_heartbeat",
      [](JsonReader& json, PullRequest& r) { json.read(r.heartbeat_ns, "time.Duration"); }},
-    {"group", [](JsonReader& json, PullRequest& r) { json.read(r.group); }, kEmbeddedGroup},
-    {"min_pending", [](JsonReader& json, PullRequest& r) { json.read(r.min_pending); },
-     kEmbeddedGroup},
-    {"min_ack_pending", [](JsonReader& json, PullRequest& r) { json.read(r.min_ack_pending); },
-     kEmbeddedGroup},
-    {"id", [](JsonReader& json, PullRequest& r) { json.read(r.pin_id); }, kEmbeddedGroup},
-    {"priority", [](JsonReader& json, PullRequest& r) { json.read(r.priority, "int"); },
-     kEmbeddedGroup},
+    {"group", [](JsonReader& json, PullRequest& r) { json.read(r.group); }},
+    {"min_pending", [](JsonReader& json, PullRequest& r) { json.read(r.min_pending); }},
+    {"min_ack_pending", [](JsonReader& json, PullRequest& r) { json.read(r.min_ack_pending); }},
+    {"id", [](JsonReader& json, PullRequest& r) { json.read(r.pin_id); }},
+    {"priority", [](JsonReader& json, PullRequest& r) { json.read(r.priority, "int"); }},
 };
 constexpr proto::JsonShape<PullRequest> kPull{"JSApiConsumerGetNextRequest", kPullFields};
 
