@@ -27,6 +27,11 @@ struct Timestamp {
 };
 
 Timestamp timestamp_utc(int64_t unix_ns);
+// Keeps the offset if the year in UTC is not 0 to 9999, because RFC 3339 cannot express that.
+inline Timestamp in_utc(Timestamp time) {
+  if (time.seconds >= -62'167'219'200 && time.seconds < 253'402'300'800) time.utc_offset_s = 0;
+  return time;
+}
 inline constexpr int64_t kSecondsADay = 86'400;
 inline constexpr std::string_view kZeroTime = "0001-01-01T00:00:00Z";
 

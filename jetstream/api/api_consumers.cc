@@ -371,7 +371,7 @@ ApiOutcome Api::consumer_pause(ApiCall& call) {
   ConsumerRef consumer;
   if (ApiOutcome missing = find(call, stream, consumer)) return missing;
   if (request.until) {
-    request.until->utc_offset_s = 0;
+    request.until = proto::in_utc(*request.until);
     if (proto::format_rfc3339(*request.until) == proto::kZeroTime) request.until.reset();
   }
   ConsumerChange change(stream, consumer);

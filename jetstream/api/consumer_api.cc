@@ -21,8 +21,6 @@
 namespace pipit::js {
 namespace {
 
-// The default inactive_threshold of an ephemeral consumer.
-constexpr int64_t kUnusedNs = 5'000'000'000;
 constexpr size_t kNameLetters = 8;
 
 // Comparisons ignore the permit, because the server writes it, and it changes with the user's rate
@@ -216,7 +214,10 @@ std::optional<ApiError> ConsumerApi::create(ConsumerChange& change, ConsumerConf
                                 settings_.consumer_limits(), request.pedantic};
   const ConsumerRef& old = change.before;
   // Only CONSUMER.PAUSE changes the pause of an existing consumer.
-  if (old != nullptr) config.pause_until = old->rules().pause_until;
+  if (old != nullptr)
+    config.pause_until = old->rules().pause_until;
+  else if (config.pause_until)
+    config.pause_until = proto::in_utc(*config.pause_until);
   set_static_metadata(config);
   if (auto fault = check_consumer(context, config)) return fault;
   if (auto fault = check_job_keys(config)) return fault;
@@ -244,8 +245,6 @@ std::optional<ApiError> ConsumerApi::create(ConsumerChange& change, ConsumerConf
 
 std::optional<ApiError> ConsumerApi::add(ConsumerChange& change, ConsumerConfig config) {
   const SetupRef& stream = change.stream;
-  if (!config.is_durable() && config.inactive_threshold_ns <= 0)
-    config.inactive_threshold_ns = kUnusedNs;
   const int64_t created_ns = clock_.wall_ns();
   Result<store::StreamId> notes = store::StreamId{0};
   if (!config.mem_storage && !config.direct) notes = ConsumerLog::open(*stream);
@@ -296,8 +295,6 @@ Result<bool> ConsumerApi::is_heard(const SetupRef& stream, const ConsumerRef& co
 std::optional<ApiError> ConsumerApi::update(ConsumerChange& change, ConsumerConfig config) {
   const SetupRef& stream = change.stream;
   const ConsumerRef& old = change.before;
-  if (!config.is_durable() && config.inactive_threshold_ns <= 0)
-    config.inactive_threshold_ns = kUnusedNs;
   const bool moves =
       old->rules().is_push() && old->rules().deliver_subject != config.deliver_subject;
   const Result<bool> heard = moves ? is_heard(stream, old) : Result<bool>(false);

@@ -19,6 +19,7 @@ using Fault = std::optional<ApiError>;
 
 constexpr int64_t kMillisecondNs = 1'000'000;
 constexpr int64_t kAckWaitNs = 30'000 * kMillisecondNs;
+constexpr int64_t kEphemeralThresholdNs = 5'000 * kMillisecondNs;
 constexpr int64_t kPinnedNs = 120'000 * kMillisecondNs;
 constexpr int64_t kFlowHeartbeatNs = 1'000 * kMillisecondNs,
                   kFlowHeartbeatMaxNs = 60 * kFlowHeartbeatNs;
@@ -88,6 +89,8 @@ Fault complete(const ConsumerContext& context, ConsumerConfig& config) {
       return refuse_pedantic("inactive_threshold must be set if it's configured in stream limits");
     config.inactive_threshold_ns = limits.inactive_threshold_ns;
   }
+  if (config.inactive_threshold_ns <= 0 && !config.is_durable())
+    config.inactive_threshold_ns = kEphemeralThresholdNs;
   if (config.max_ack_pending == 0 && config.ack_policy != AckPolicy::none)
     config.max_ack_pending = default_ack_pending(context);
   if (!config.is_push() && config.max_batch == 0 && context.server.max_request_batch > 0) {

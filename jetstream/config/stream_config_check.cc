@@ -459,7 +459,7 @@ std::optional<ApiError> check_create(const CheckContext& context, std::string_vi
     return std::nullopt;
   }
   if (auto fault = check_account(context, config)) return fault;
-  if (const std::string filter = check_origin_filters(config); !filter.empty())
+  if (const std::string filter = check_mirror_filter(config); !filter.empty())
     return api_error(JsErr::stream_create, filter);
   return check_overlap(context.streams, config.subjects, config.name);
 }
@@ -482,7 +482,7 @@ std::optional<ApiError> check_update(const CheckContext& context, std::string_vi
   if (auto fault = check_overlap(context.streams, config.subjects, config.name)) return fault;
   // nats-server takes what follows: it never copies anything, and shows replicas that it does not
   // have.
-  if (const std::string filter = check_origin_filters(config); !filter.empty())
+  if (const std::string filter = check_mirror_filter(config); !filter.empty())
     return api_error(JsErr::stream_update, filter);
   if (config.num_replicas > 1) return api_error(JsErr::replicas_not_supported);
   return std::nullopt;

@@ -142,6 +142,8 @@ Fault check_source(const CheckContext& context, const StreamConfig& config,
   const auto& transforms = source.subject_transforms;
   if (!source.filter_subject.empty() && !transforms.empty())
     return api_error(JsErr::source_multiple_filters);
+  if (!source.filter_subject.empty() && !proto::is_valid_subject(source.filter_subject))
+    return api_error(JsErr::source_invalid_filter, "invalid subject " + source.filter_subject);
   for (const SubjectTransformConfig& transform : transforms)
     if (auto fault = check_source_transform(
             transform, {JsErr::source_invalid_filter, JsErr::source_invalid_destination}))
@@ -249,17 +251,11 @@ std::optional<ApiError> check_origins(const CheckContext& context, StreamConfig&
   return check_cycle(context, config);
 }
 
-std::string check_origin_filters(const StreamConfig& config) {
-  const auto wrong = [](const StreamSource& source) {
-    return source.subject_transforms.empty() && !source.filter_subject.empty() &&
-           !proto::is_valid_subject(source.filter_subject);
-  };
-  if (config.mirror && wrong(*config.mirror))
-    return "subject filter '" + config.mirror->filter_subject + "' for the mirror invalid subject";
-  for (const StreamSource& source : config.sources)
-    if (wrong(source))
-      return "subject filter '" + source.filter_subject + "' for the source: invalid subject";
-  return {};
+std::string check_mirror_filter(const StreamConfig& config) {
+  if (!config.mirror) return {};
+  const std::string& filter = config.mirror->filter_subject;
+  if (filter.empty() || proto::is_valid_subject(filter)) return {};
+  return "subject filter '" + filter + "' for the mirror invalid subject";
 }
 
 }  // namespace pipit::js

@@ -23,7 +23,7 @@ class Comparisons {
 std::optional<ApiError> check_origins(const CheckContext& context, StreamConfig& config,
                                       Comparisons& comparisons);
 
-// What is wrong with a filter, or an empty string.
-std::string check_origin_filters(const StreamConfig& config);
+// What is wrong with the filter of the mirror, or an empty string.
+std::string check_mirror_filter(const StreamConfig& config);
 
 }  // namespace pipit::js

@@ -33,16 +33,14 @@ std::string next_text(const ScheduleTime& next, const proto::TimeZone* zone) {
   return proto::format_rfc3339(time);
 }
 
-// True if the newest committed message on the subject follows the schedule `seq`, and comes from a client.
+// True if the newest committed message on the subject follows the schedule `seq`.
 Result<bool> is_superseded(const StreamSetup& setup, std::string_view subject, uint64_t seq) {
   const auto last = setup.store->last(setup.id, subject);
   if (last.is_undecided()) return last.error();
-  return last.is_found() && last.value().seq > seq &&
-         PublishHeaders(last.value().headers)[Header::scheduler].empty();
+  return last.is_found() && last.value().seq > seq;
 }
 
-// True if the schedule `seq` was deleted or rolled up, or if a client's message is the newest on its subject. Messages that
-// other schedules have sent there do not end it.
+// True if the schedule `seq` was deleted or rolled up, or if a later message on its subject is committed.
 Result<bool> has_ended(const StreamSetup& setup, std::string_view subject, uint64_t seq) {
   const auto newest = setup.store->find_last(setup.id, subject);
   if (!newest) return newest.error();
@@ -196,7 +194,7 @@ bool Schedules::replay(const StreamSetup& setup, const store::MessageView& messa
     replaced(setup, scheduler);
   if (pattern.empty()) {
     const bool has_any = next_ns_ != 0;
-    if (has_any && scheduler.empty() && affects(message.subject)) replaced(setup, message.subject);
+    if (has_any && affects(message.subject)) replaced(setup, message.subject);
     return is_known;
   }
   const auto next = first_run(asks, message.ts_ns, now_ns);
@@ -211,7 +209,7 @@ bool Schedules::is_active(const StreamSetup& setup, uint64_t seq, std::string_vi
   if (entry && entry.value() == 0) return false;
   const auto schedule = setup.store->find_first(setup.id, subject);
   if (schedule && schedule.value() != seq) return false;
-  // The entry of a deleted schedule stays until it is due, and another schedule may send to its subject.
+  // The entry of a deleted schedule stays until it is due, so the oldest message may be another one.
   const auto message = setup.store->read_now(setup.id, seq);
   return !message.is_found() || !PublishHeaders(message.value().headers)[Header::schedule].empty();
 }
@@ -383,6 +381,8 @@ bool Schedules::fire(Step& step, const Entry& entry, size_t adjacent) {
             is_superseded(setup, entry.subject, entry.seq).value_or(false)) &&
            done();
   if (!ended || step.committed_seq < entry.seq) return false;
+  // Another schedule of this step may have sent to the subject. That message's commit ends this schedule.
+  if (setup.store->find_last(setup.id, entry.subject).value_or(0) != entry.seq) return false;
   const auto schedule = read_adjacent(*setup.store, setup.id, entry.seq, adjacent, step.block);
   if (!schedule.is_found()) return schedule.is_gone() && done();
   const PublishHeaders asks(schedule.value().headers);

@@ -410,8 +410,8 @@ void Stream::mind_schedules(Publish& publish, store::Receipt& receipt) {
     else
       schedules_.stored(*setup_, publish.subject, receipt.seq, request.due->at_ns);
     shard_.tend_at(*this, schedules_wanted());
-  } else if (publish.asks[PublishHeader::scheduler].empty()) {
-    if (const uint64_t schedule = schedules_.replaced(*setup_, publish.subject)) ended(schedule);
+  } else if (const uint64_t schedule = schedules_.replaced(*setup_, publish.subject)) {
+    ended(schedule);
   }
   if (request.purges.empty()) return;
   count_deletion(publish, setup_->store->roll_up(setup_->id, {request.purges, {}}, receipt.seq),
