@@ -16,6 +16,9 @@ namespace {
 
 constexpr size_t kPrefetchAhead = 192;
 
+constexpr std::string_view kPostQuantum =
+    "Authorization Violation: post-quantum credentials are not supported; use Ed25519 keys";
+
 bool is_http_request(std::string_view bytes) {
   return bytes.substr(0, bytes.find('\n')).find(" HTTP/1.") != std::string_view::npos;
 }
@@ -68,6 +71,14 @@ size_t Connection::parse(std::string_view& bytes) {
     if (event == proto::Event::fault && parser_.fault() == proto::Fault::unknown_operation)
         [[unlikely]]
       say_unexpected(operation);
+    // Such a key and its signature exceed the usual limit of CONNECT, and a higher limit would not help.
+    if (event == proto::Event::fault && parser_.fault() == proto::Fault::control_line_exceeded &&
+        !reactor_.settings().options.auth_callout.enabled() &&
+        operation.find(R"("nkey":"UPQ)") != std::string_view::npos) [[unlikely]] {
+      offers_post_quantum_ = true;
+      admission_.deny("post-quantum nkeys are not supported");
+      break;
+    }
     handle(event);
   }
   return 0;
@@ -251,6 +262,8 @@ void Connection::on_logged_in(bool connected) {
 }
 
 void Connection::reject(proto::CloseReason reason, std::string_view error) {
+  if (offers_post_quantum_ && !accepted_ && error == proto::err::kAuthorization)
+    error = kPostQuantum;
   if (!error.empty()) send_error(error);
   close(reason);
 }

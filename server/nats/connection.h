@@ -90,6 +90,7 @@ class Connection final : public SocketClient {
   // The defaults of nats-server for a client that never sends CONNECT.
   bool verbose_ : 1 = true, pedantic_ : 1 = true;
   bool first_pong_sent_ : 1 = false;
+  bool offers_post_quantum_ : 1 = false;  // in its last CONNECT
 };
 
 }  // namespace pipit

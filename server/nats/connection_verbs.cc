@@ -19,6 +19,18 @@ namespace pipit {
 
 using proto::CloseReason;
 
+namespace {
+
+// ML-DSA signatures have at least 2,420 bytes; those of Ed25519 have 64.
+bool has_post_quantum_signature(const proto::Connect& connect) {
+  constexpr size_t kShortestInBase64 = 3227;
+  const size_t dot = connect.jwt.rfind('.');
+  return connect.signature.size() >= kShortestInBase64 ||
+         (dot != std::string::npos && connect.jwt.size() - dot > kShortestInBase64);
+}
+
+}  // namespace
+
 void Connection::handle(proto::Event event) {
   using proto::Event;
   const proto::Args& args = parser_.args();
@@ -106,6 +118,9 @@ void Connection::on_connect() {
   admission_.add_cookies(c);
   const bool keeps = c.keep_subscriptions && admission_.may_renew();
   if (accepted_ && !keeps) drop_subscriptions();
+  // The service of a configured auth callout may verify such credentials itself.
+  offers_post_quantum_ =
+      has_post_quantum_signature(c) && !reactor_.settings().options.auth_callout.enabled();
   verbose_ = c.verbose;
   pedantic_ = c.pedantic;
   wants_.echo = c.echo;

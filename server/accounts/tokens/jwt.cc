@@ -116,6 +116,10 @@ Result<Claims> decode(std::string_view token) {
   if (const std::string fault = read_part(*head, header, kHeaderShape); !fault.empty())
     return bad_token("the header of the JWT: " + fault);
   const std::string algorithm = proto::lowered(header.algorithm);
+  if (algorithm.starts_with("ml-dsa-"))
+    return Error{Errc::not_built, 0, "jwt::decode",
+                 "the JWT has a post-quantum signature (ML-DSA), which Pipit does not support; use "
+                 "Ed25519 keys"};
   if (proto::lowered(header.type) != "jwt" ||
       (algorithm != "ed25519-nkey" && algorithm != "ed25519"))
     return bad_token("the algorithm of the JWT is not ed25519-nkey");

@@ -44,7 +44,8 @@ struct Claims {
 };
 
 // Errc::invalid_argument: the token is not a NATS JWT, its issuer did not sign it, or that kind of
-// key may not sign this type. The error never quotes the token.
+// key may not sign this type. Errc::not_built: its algorithm is post-quantum. The error never quotes
+// the token.
 Result<Claims> decode(std::string_view token);
 // The same, and Errc::invalid_argument if it is of another type.
 Result<Claims> decode(std::string_view token, std::string_view type);

@@ -55,7 +55,8 @@ Trust::Trust(const OperatorOptions& options) {
     if (!decoded) continue;
     const OperatorClaims& o = decoded.value();
     if (!o.strict) keys_.emplace(o.claims.subject, false);
-    for (const std::string& key : o.signing_keys) keys_.emplace(key, o.strict);
+    for (const std::string& key : o.signing_keys)
+      if (key != o.claims.subject) keys_.emplace(key, o.strict);
   }
 }
 

@@ -28,7 +28,9 @@ class Trust {
   // `options`: as validate_operators() accepts them.
   explicit Trust(const OperatorOptions& options);
 
-  // True if this key may sign accounts.
+  bool operator==(const Trust&) const = default;
+
+  // True if this key may sign accounts, while its operator is valid.
   bool trusts(const std::string& operator_key) const { return keys_.contains(operator_key); }
   // For a trusted key: true if only an account's signing keys may sign its users.
   bool strict(const std::string& operator_key) const {

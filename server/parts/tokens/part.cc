@@ -7,6 +7,7 @@
 #include "server/parts/tokens/claims_service.h"
 #include "server/parts/tokens/jwt/operator_mode.h"
 #include "server/parts/tokens/jwt/operator_options.h"
+#include "server/parts/tokens/jwt/operator_validity.h"
 #include "server/parts/tokens/openid/openid_options.h"
 #include "server/parts/tokens/token_authenticators.h"
 #include "server/server_part.h"
@@ -32,8 +33,16 @@ class TokensPart final : public ServerPart {
     return {};
   }
 
+  Result<void> check_reload(const Options& options) override {
+    return jwt::check_operators_reload(broker_.settings()->options, options);
+  }
   void prepare_reload(const Options& options) override {
-    if (mode_ != nullptr) mode_->claims().preload(options.operators.preload);
+    if (mode_ == nullptr) return;
+    const bool renews = options.operators.jwts != broker_.settings()->options.operators.jwts;
+    if (renews) mode_->claims().renew_operators(options.operators);
+    mode_->claims().preload(options.operators.preload);
+    // The hub's JWTs were refused while their operator had expired.
+    if (renews) mode_->claims().catch_up();
   }
   // The resolver's thread applies the preloaded JWTs.
   void finish_reload(const Settings& before, const Done& done) override {

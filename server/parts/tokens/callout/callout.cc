@@ -225,7 +225,6 @@ Result<Callout::Answer> Callout::open(const Asked& asked, std::string_view answe
     return violation("the user JWT is for a different user");
   Answer out;
   out.user = std::move(user).value();
-  if (opened) return out;
   out.signer = claims.issuer;
   out.issuer_account = std::move(says.issuer_account);
   return out;

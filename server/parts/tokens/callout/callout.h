@@ -28,7 +28,7 @@ class Callout {
  public:
   struct Answer {
     jwt::UserClaims user;
-    // The signer of the answer, and the account that it names. Empty: it was sealed, so the service sent it.
+    // The signer of the answer, and the account that it names, which may be empty.
     std::string signer, issuer_account;
   };
   // [the thread] Decides about the login from the service's response.

@@ -140,8 +140,7 @@ Result<LoginGrant> CalloutAuthenticator::weigh(const Case& waiting, const AuthRe
                                                const Callout::Answer& answer) const {
   const AuthCalloutOptions& rules = waiting.settings->options.auth_callout;
   const jwt::UserClaims& user = answer.user;
-  if (!answer.signer.empty() && answer.signer != rules.issuer)
-    return refusal("the answer is not signed by the issuer");
+  if (answer.signer != rules.issuer) return refusal("the answer is not signed by the issuer");
   if (!user.claims.issuer_account.empty()) return refusal("issuer_account is for operator mode");
   if (user.claims.issuer != rules.issuer) return refusal("the user is not signed by the issuer");
   const std::string& account = user.claims.audience;

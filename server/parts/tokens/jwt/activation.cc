@@ -52,8 +52,10 @@ std::string fault_of(const std::vector<Export>& exports,
       decode_activation(token, account, importer.claims.subject, subject, stream);
   if (!decoded) return decoded.error().text;
   const Claims& claims = decoded.value();
-  if (!claims.issuer_account.empty() && !source.signing_keys.contains(claims.issuer))
-    return kOfAnother;
+  const auto signer = source.signing_keys.find(claims.issuer);
+  if (signer == source.signing_keys.end() && claims.issuer != account) return kOfAnother;
+  if (signer != source.signing_keys.end() && signer->second)
+    return "its activation token is signed by a scoped key, which may only sign users";
   if (source.strict && claims.issuer == account)
     return "its activation token has to be signed by a signing key of the account";
   if (!is_in_force(claims, now)) return "its activation token has expired";

@@ -5,12 +5,14 @@
 #include <utility>
 
 #include "server/parts/tokens/jwt/activation.h"
+#include "server/parts/tokens/jwt/operator_validity.h"
 #include "transport/platform/clock.h"
 
 namespace pipit::jwt {
 namespace {
 
 constexpr const char* kOlderJwt = "jwt is older than the stored jwt, it must be re-issued";
+constexpr const char* kDeletedJwt = "jwt was deleted, it must be re-issued";
 
 Error bad_account(const char* text) {
   return {Errc::invalid_argument, 0, "jwt::ClaimAccounts", text};
@@ -50,8 +52,27 @@ ClaimAccounts::ClaimAccounts(const Options& options, std::unique_ptr<Resolver> r
       assumed_account_(options.operators.resolver.type == ResolverOptions::Type::full
                            ? options.system_account
                            : ""),
-      fetch_timeout_ns_(options.operators.resolver.timeout_ns) {
+      fetch_timeout_ns_(options.operators.resolver.timeout_ns),
+      operators_(decode_operators(options.operators)) {
   apply_preload(options.operators.preload);
+}
+
+void ClaimAccounts::renew_operators(const OperatorOptions& options) {
+  std::vector<OperatorClaims> renewed = decode_operators(options);
+  const std::lock_guard lock(mutex_);
+  operators_ = std::move(renewed);
+}
+
+std::string ClaimAccounts::operator_fault(const std::string& signer) const {
+  const int64_t now = unix_seconds();
+  std::string fault;
+  const std::lock_guard lock(mutex_);
+  for (const OperatorClaims& each : operators_) {
+    if (!signs_for(each, signer)) continue;
+    fault = validity_fault(each, now);
+    if (fault.empty()) break;
+  }
+  return fault;
 }
 
 void ClaimAccounts::preload(const std::map<std::string, std::string>& tokens) {
@@ -67,10 +88,17 @@ void ClaimAccounts::apply_preload(const std::map<std::string, std::string>& toke
     const size_t hash = preloaded_[account] = std::hash<std::string>()(token);
     const Result<std::string> kept = resolver_->fetch(account);
     if (kept && kept.value() == token) continue;
-    if (const Result<Claims> claims = decode(token); claims && has_newer(claims.value())) {
+    const Result<Claims> claims = decode(token);
+    if (claims && has_newer(claims.value())) {
       // It is usual that a directory has a newer JWT than the configuration.
       if (only_preloaded_)
         warn_("the account " + account + " keeps its JWT, which is newer than the preloaded one");
+      continue;
+    }
+    if (claims && was_deleted(claims.value())) {
+      warn_("the account " + account +
+            " was deleted after its preloaded JWT was issued; re-issue the JWT, or remove it from "
+            "resolver_preload");
       continue;
     }
     // A JWT that has replaced it since the last reload is newer, even if both were issued in the
@@ -99,6 +127,13 @@ bool ClaimAccounts::has_newer(const Claims& claims) {
     return other != nullptr && other->claims.issued_at > claims.issued_at;
   };
   return is_newer(known(claims.subject)) || is_newer(stored(claims.subject));
+}
+
+// The tombstone was verified when it was stored, and stays in force if its signer is no longer trusted.
+bool ClaimAccounts::was_deleted(const Claims& claims) {
+  if (!nkey::is_public(claims.subject, nkey::Kind::account)) return false;
+  const Result<Claims> deletion = decode(resolver_->tombstone(claims.subject), kGeneric);
+  return deletion && claims.issued_at <= deletion.value().issued_at;
 }
 
 // Null: the resolver is remote, or has no valid JWT for the account.
@@ -154,7 +189,7 @@ void ClaimAccounts::learn_from(Hub& hub) {
 
 void ClaimAccounts::catch_up() {
   thread_.post([this] {
-    if (hub_ == nullptr) return;
+    if (!has_hub()) return;
     hub_->catch_up();
     for (const std::string& name : held())
       if (const Account account = known(name)) load_sources(*account);
@@ -308,7 +343,10 @@ Result<ClaimAccounts::Account> ClaimAccounts::adopt(const Account& account, Sour
     if (present != nullptr && present->claims.issued_at > account->claims.issued_at)
       return bad_account(kOlderJwt);
   } else {
+    if (const std::string fault = operator_fault(*account); !fault.empty())
+      return bad_account(fault.c_str());
     if (has_newer(account->claims)) return bad_account(kOlderJwt);
+    if (was_deleted(account->claims)) return bad_account(kDeletedJwt);
     if (!resolver_->remote()) PIPIT_TRY(resolver_->store(name, account->token));
   }
   refused_.forget(name);
@@ -426,6 +464,19 @@ Result<void> ClaimAccounts::remove(const std::string& account) {
   }
   changed_(account, nullptr);
   return {};
+}
+
+// The tombstone comes last, so that a full disk does not prevent the deletion.
+Result<void> ClaimAccounts::remove_by(const std::string& request, int64_t issued_at,
+                                      const std::string& account) {
+  Claims deletion;
+  deletion.subject = account;
+  deletion.issued_at = issued_at;
+  if (has_newer(deletion))
+    return Error{Errc::conflict, 0, "jwt::ClaimAccounts", "jwt was re-issued after the delete"};
+  PIPIT_TRY(remove(account));
+  if (was_deleted(deletion)) return {};
+  return resolver_->store_tombstone(account, request);
 }
 
 }  // namespace pipit::jwt

@@ -92,7 +92,7 @@ class ClaimAccounts {
   void post(std::function<void()> task) { thread_.post(std::move(task)); }
   void post_after(int64_t delay_ns, std::function<void()> task);
   // Stores, if the resolver can, and applies a new JWT of `account`; empty: of any account. Errc::invalid_argument: it is not valid, not trusted,
-  // or older than the present one. Other errors are those of the resolver.
+  // or older than the present one or the account's deletion. Other errors are those of the resolver.
   Result<Account> store(const std::string& token, const std::string& account = {});
   // Like store(), but refuses a JWT with a part that cannot be applied. A fault that the present JWT has, too, is accepted,
   // so that it never holds up a revocation.
@@ -100,6 +100,9 @@ class ClaimAccounts {
   // Records a JWT announced for an unused account. It may be newer than the response to a pending request.
   void note_announcement(const std::string& token);
   Result<void> remove(const std::string& account);
+  // Applies an operator's verified `request`, issued at `issued_at`, to delete `account`, and keeps the request as a tombstone:
+  // JWTs that were not issued later are refused from then on. Errc::conflict: the account's JWT was issued later.
+  Result<void> remove_by(const std::string& request, int64_t issued_at, const std::string& account);
   Resolver& resolver() { return *resolver_; }
   // The accounts that are known, and those that the resolver lists.
   std::set<std::string> held() const;
@@ -111,6 +114,13 @@ class ClaimAccounts {
                                std::string_view subject, std::string_view token, bool stream) const;
 
   const Trust& trust() const { return trust_; }
+  // [any thread] Takes the validity periods of the operators' JWTs after a reload.
+  void renew_operators(const OperatorOptions& options);
+  // [any thread] Empty, or why no operator that trusts the signer of `account` is valid now.
+  std::string operator_fault(const AccountClaims& account) const {
+    return operator_fault(account.claims.issuer);
+  }
+  std::string operator_fault(const std::string& signer) const;
   Result<void> check_algorithm(std::string_view token) const {
     return jwt::check_algorithm(token, allowed_algorithms_);
   }
@@ -132,6 +142,7 @@ class ClaimAccounts {
   void apply_preload(const std::map<std::string, std::string>& tokens);
   Account stored(const std::string& account);
   bool has_newer(const Claims& claims);
+  bool was_deleted(const Claims& claims);
   Account assume_system_account();
   Result<Account> judge(std::string_view token, const std::string& account) const;
   Result<Account> fetch(const std::string& account);
@@ -159,8 +170,9 @@ class ClaimAccounts {
   std::map<std::string, Account> announced_;  // see note_announcement()
   mutable std::mutex mutex_;
   std::map<std::string, Account> known_;  // null: being fetched, or deleted
-  std::map<std::string, bool> started_;   // true: with JetStream
-  net::WorkerPool thread_;                // last: its task may use everything above
+  std::vector<OperatorClaims> operators_;
+  std::map<std::string, bool> started_;  // true: with JetStream
+  net::WorkerPool thread_;               // last: its task may use everything above
 };
 
 }  // namespace pipit::jwt

@@ -3,12 +3,13 @@
 #include <array>
 #include <cstddef>
 #include <cstdint>
+#include <map>
 #include <utility>
 #include <vector>
 
-#include "protocol/json_reader.h"
 #include "protocol/json_writer.h"
 #include "protocol/sha256.h"
+#include "server/parts/tokens/jwt/deletion.h"
 
 namespace pipit::jwt {
 namespace {
@@ -36,19 +37,6 @@ Reply failed(std::string_view account, std::string_view message, std::string_vie
   reply.text += '}';
   return reply;
 }
-
-struct Deletion {
-  std::vector<std::string> accounts;
-  bool has_list = false;  // it may be empty
-};
-constexpr proto::JsonField<Deletion> kDeletionFields[] = {
-    {"accounts",
-     [](proto::JsonReader& json, Deletion& d) {
-       json.read(d.accounts);
-       d.has_list = true;
-     }},
-};
-constexpr proto::JsonShape<Deletion> kDeletion{"GenericClaims", kDeletionFields};
 
 // The account in "$SYS.REQ.ACCOUNT.<id>.CLAIMS.UPDATE" and the like; empty: it is another subject.
 std::string_view account_in(std::string_view subject, std::string_view what) {
@@ -146,30 +134,17 @@ Reply ClaimsRequests::update(std::string_view account, const std::string& token,
 }
 
 Reply ClaimsRequests::remove(const std::string& token) {
-  const Result<Claims> claims = decode(token, kGeneric);
-  const std::string asker = claims ? claims.value().subject : std::string();
-  const std::string wrong = "delete accounts request by " + asker + " failed";
-  if (!claims) return failed({}, wrong, claims.error().text);
-  if (const Result<void> allowed = accounts_.check_algorithm(token); !allowed)
-    return failed({}, wrong, allowed.error().text);
+  const Deletion deletion = verify_deletion(accounts_, token, system_account_);
+  const std::string wrong = "delete accounts request by " + deletion.requester + " failed";
+  if (!deletion.fault.empty()) return failed({}, wrong, deletion.fault);
+  if (deletion.expires > 0 && unix_seconds() >= deletion.expires)
+    return failed({}, wrong, "delete claim is expired");
   if (!options_.resolver.allow_delete && !is_cache())
     return failed({}, wrong, "delete must be enabled in server config");
-  if (claims.value().issuer != asker) return failed({}, wrong, "not self signed");
-  if (!accounts_.trust().trusts(asker)) return failed({}, wrong, "not trusted");
-  Deletion deletion;
-  proto::JsonReader json(claims.value().nats, false);
-  json.read(deletion, kDeletion);
-  if (!json.fault().empty() || !deletion.has_list) return failed({}, wrong, "malformed request");
-  for (const std::string& account : deletion.accounts) {
-    if (!nkey::is_public(account, nkey::Kind::account))
-      return failed({}, wrong, "malformed request");
-    if (account == system_account_)
-      return failed({}, wrong, "not allowed to delete system account");
-  }
   size_t count = 0;
   std::string faults;
   for (const std::string& account : deletion.accounts) {
-    const Result<void> removed = accounts_.remove(account);
+    const Result<void> removed = accounts_.remove_by(token, deletion.issued_at, account);
     if (removed)
       ++count;
     else
@@ -185,9 +160,21 @@ Reply ClaimsRequests::remove(const std::string& token) {
 // message.
 void ClaimsRequests::pack(const std::string& their_hash, const Send& send) {
   Pack ours = pack_of(accounts_.resolver());
-  if (ours.hash != their_hash)
+  if (ours.hash != their_hash) {
     for (std::string& line : ours.lines) send({false, std::move(line)});
+    send_tombstones(send);
+  }
   send({false, {}});
+}
+
+// Leaves out those that the requester would refuse.
+void ClaimsRequests::send_tombstones(const Send& send) {
+  std::map<std::string, bool> is_valid;  // by request; one may name many accounts
+  for (const std::string& account : accounts_.resolver().list_tombstones()) {
+    const auto [at, is_new] = is_valid.try_emplace(accounts_.resolver().tombstone(account));
+    if (is_new) at->second = verify_deletion(accounts_, at->first, system_account_).fault.empty();
+    if (at->second) send({false, kTombstoneMark + account + '|' + at->first});
+  }
 }
 
 }  // namespace pipit::jwt

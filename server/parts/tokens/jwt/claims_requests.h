@@ -3,7 +3,7 @@
 //
 //   $SYS.REQ.CLAIMS.UPDATE            body: a JWT           resolvers with a directory
 //   $SYS.REQ.CLAIMS.LIST              all accounts          the same
-//   $SYS.REQ.CLAIMS.PACK              all JWTs, one each    the same; body: what the asker has, as a hash
+//   $SYS.REQ.CLAIMS.PACK              JWTs and tombstones   the same; body: what the asker has, as a hash
 //   $SYS.REQ.CLAIMS.DELETE            body: a JWT of the operator, about himself, with "accounts"
 //   $SYS.REQ.ACCOUNT.<id>.CLAIMS.LOOKUP
 //   $SYS.REQ.ACCOUNT.<id>.CLAIMS.UPDATE, $SYS.ACCOUNT.<id>.CLAIMS.UPDATE      every resolver
@@ -54,6 +54,7 @@ class ClaimsRequests {
   Reply update(std::string_view account, const std::string& token, ServerStorage storage);
   Reply remove(const std::string& token);
   void pack(const std::string& their_hash, const Send& send);
+  void send_tombstones(const Send& send);
 
   ClaimAccounts& accounts_;
   const OperatorOptions options_;

@@ -7,6 +7,7 @@
 #include "server/crypto/nkey.h"
 #include "server/parts/tokens/jwt/account_claims.h"
 #include "server/parts/tokens/jwt/claims_requests.h"
+#include "server/parts/tokens/jwt/deletion.h"
 
 namespace pipit::jwt {
 namespace {
@@ -48,6 +49,7 @@ bool undoes_revocation(std::string_view token, std::string_view held_token) {
 HubAccounts::HubAccounts(ClaimAccounts& accounts, const ResolverOptions& options, Link link)
     : accounts_(accounts),
       keeps_all_(options.type == ResolverOptions::Type::full),
+      allows_delete_(options.allow_delete),
       timeout_ns_(options.timeout_ns > 0 ? options.timeout_ns : kLookupTimeoutNs),
       interval_ns_(options.interval_ns > 0 ? options.interval_ns : kPackIntervalNs),
       link_(std::move(link)) {}
@@ -107,8 +109,13 @@ void HubAccounts::take_answer(const std::string& topic, std::string_view body) {
     while (!body.empty()) {
       const std::string_view line = body.substr(0, body.find('\n'));
       body.remove_prefix(std::min(body.size(), line.size() + 1));
-      if (const size_t bar = line.find('|'); bar != std::string_view::npos)
-        (void)keep(std::string(line.substr(0, bar)), std::string(line.substr(bar + 1)));
+      const size_t bar = line.find('|');
+      if (bar == std::string_view::npos) continue;
+      const std::string name(line.substr(0, bar)), token(line.substr(bar + 1));
+      if (name.starts_with(kTombstoneMark))
+        take_tombstone(name.substr(1), token);
+      else
+        (void)keep(name, token);
     }
   } else if (!body.empty()) {
     finish(topic, keep(topic, std::string(body)));
@@ -136,6 +143,23 @@ Result<void> HubAccounts::keep(const std::string& account, const std::string& to
     accounts_.warn("the hub's JWT of the account " + account +
                    " cannot be stored: " + stored.error().text);
   return Error(stored.error());
+}
+
+void HubAccounts::take_tombstone(const std::string& account, const std::string& request) {
+  if (!allows_delete_ || !nkey::is_public(account, nkey::Kind::account)) return;
+  const bool is_held =
+      accounts_.known(account) != nullptr || accounts_.resolver().fetch(account).ok();
+  // The hub repeats all its tombstones whenever any JWT differs.
+  if (!is_held && accounts_.resolver().tombstone(account) == request) return;
+  const Deletion deletion = verify_deletion(accounts_, request, link_.system_account);
+  if (!deletion.fault.empty() ||
+      std::ranges::find(deletion.accounts, account) == deletion.accounts.end())
+    return;
+  const Result<void> removed = accounts_.remove_by(request, deletion.issued_at, account);
+  // It is usual that the hub has a tombstone and a later JWT.
+  if (removed ? is_held : removed.error().code != Errc::conflict)
+    accounts_.warn("the hub has deleted the account " + account + ": " +
+                   (removed ? "it is deleted here, too" : removed.error().text));
 }
 
 void HubAccounts::fail_after(int64_t delay_ns, const std::string& account, uint64_t number) {

@@ -3,7 +3,8 @@
 //
 // Several servers may answer, and some of them with an old JWT or none. So every answer counts, also a late one, and
 // ClaimAccounts keeps the newest JWT that a trusted operator has signed. A cache drops an account that is not preloaded
-// if, after a link has begun, the hub's servers answer that they do not know it: it was deleted in the meantime.
+// if, after a link has begun, the hub's servers answer that they do not know it: it was deleted in the meantime. A `full`
+// resolver with `allow_delete` learns of deletions from the hub's tombstones (deletion.h).
 //
 // Used on the resolver's thread, and outlives it.
 #pragma once
@@ -57,12 +58,13 @@ class HubAccounts final : public ClaimAccounts::Hub {
   void request_all();
   void request_all_later();
   Result<void> keep(const std::string& account, const std::string& token);
+  void take_tombstone(const std::string& account, const std::string& request);
   void fail_after(int64_t delay_ns, const std::string& account, uint64_t number);
   void drop(const std::string& account);
   void finish(const std::string& account, const Result<void>& result);
 
   ClaimAccounts& accounts_;
-  const bool keeps_all_;
+  const bool keeps_all_, allows_delete_;
   const int64_t timeout_ns_, interval_ns_;
   const Link link_;
   std::map<std::string, Lookup> lookups_;  // by account

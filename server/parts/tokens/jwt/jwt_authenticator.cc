@@ -223,7 +223,7 @@ void JwtAuthenticator::check(const RequestRef& request, const LoginDecision& dec
   std::string token = request->connect.jwt;
   Result<jwt::UserClaims> decoded = jwt::decode_user(token);
   if (const std::string& other = settings->options.operators.default_sentinel;
-      !decoded && !other.empty()) {
+      !decoded && decoded.error().code != Errc::not_built && !other.empty()) {
     token = other;
     decoded = jwt::decode_user(token);
   }
@@ -264,8 +264,11 @@ void JwtAuthenticator::find_account(const jwt::UserClaims& user, const LoginDeci
   }
   claims_of(broker_)->find(
       name,
-      [decision, found = std::move(found)](const Result<AccountRef>& account) {
-        if (account) return found(account.value());
+      [this, decision, found = std::move(found)](const Result<AccountRef>& account) {
+        if (account) {
+          std::string fault = claims_of(broker_)->operator_fault(*account.value());
+          return fault.empty() ? found(account.value()) : decision.deny(std::move(fault), false);
+        }
         const Error& why = account.error();
         const bool away =
             why.code == Errc::io || why.code == Errc::timeout || why.code == Errc::slow_consumer;
@@ -285,6 +288,7 @@ std::string JwtAuthenticator::signature_of(const jwt::AccountClaims& account,
   (void)claims_of(broker_)->may_sign(account, user.claims.issuer, &scope);
   if (scope != nullptr && *scope ? (*scope)->bearer : user.terms.bearer)
     return account.disallow_bearer ? "the account allows no bearer tokens" : "";
+  if (is_post_quantum_user(user.claims.subject)) return std::string(kPostQuantumKey);
   const std::optional<nkey::PublicKey> key = nkey::parse_public(user.claims.subject);
   if (!key || key->kind != nkey::Kind::user) return "the JWT is not a user JWT";
   return signature_fault(*key, request.nonce, request.connect.signature);
@@ -345,9 +349,11 @@ void JwtAuthenticator::weigh(const AccountRef& asker, const Callout::Answer& ans
   const std::vector<std::string>& others = asker->external.allowed_accounts;
   if (!answer.issuer_account.empty() && answer.issuer_account != own)
     return decision.deny("auth callout: the answer is from another account");
-  if (!answer.signer.empty() && (answer.signer != own || asker->strict) &&
+  if ((answer.signer != own || asker->strict) &&
       !claims_of(broker_)->may_sign(*asker, answer.signer))
     return decision.deny("auth callout: the answer is not signed by a key of the account");
+  if (scope_of(*asker, answer.signer) != nullptr)
+    return decision.deny("auth callout: the answer is signed by a scoped key; use an unscoped key");
   if (target != own && !is_listed(others, target) && !is_listed(others, "*"))
     return decision.deny("auth callout: " + proto::quoted(target) + " is not an allowed account");
   find_account(answer.user, decision,

@@ -26,7 +26,9 @@ bool NkeyAuthenticator::authenticate(const Settings& now,
   // An unknown key must not lead to no_auth_user. A listener that maps certificates has no such user.
   if (!login.known || login.user != request->connect.nkey) {
     const bool is_listed = now.users_of(request->way).find_key(request->connect.nkey) != nullptr;
-    decision.deny(std::string(is_listed ? login.refusal : "no user has this nkey"));
+    const std::string_view unknown =
+        is_post_quantum_user(request->connect.nkey) ? kPostQuantumKey : "no user has this nkey";
+    decision.deny(std::string(is_listed ? login.refusal : unknown));
     return true;
   }
   LoginGrant grant = grant_of(login);

@@ -12,6 +12,11 @@
 
 namespace pipit {
 
+// True for a user's ML-DSA key or its id. The second letter of an Ed25519 key is A to D.
+inline bool is_post_quantum_user(std::string_view key) { return key.starts_with("UPQ"); }
+inline constexpr std::string_view kPostQuantumKey =
+    "the user has a post-quantum key (ML-DSA), which Pipit does not support; use an Ed25519 key";
+
 // Verifies that `key` has signed `nonce`; `signature` is encoded as in CONNECT. Returns an error
 // text, or an empty string.
 std::string signature_fault(const nkey::PublicKey& key, std::string_view nonce,

@@ -17,6 +17,7 @@
 #include "server/broker/reactor.h"
 #include "server/config/config_origins.h"
 #include "server/parts/tokens/jwt/claim_accounts.h"
+#include "server/parts/tokens/jwt/operator_validity.h"
 #include "server/parts/tokens/jwt/resolver.h"
 #include "transport/platform/clock.h"
 
@@ -36,6 +37,7 @@ void add_system_exports(AccountOptions& system) {
 }  // namespace
 
 Result<std::unique_ptr<OperatorMode>> OperatorMode::open(Broker& broker) {
+  PIPIT_TRY(jwt::check_operators_valid(broker.options));
   auto resolver = jwt::make_resolver(broker.options.operators.resolver);
   if (!resolver) {
     Error error = resolver.take_error();

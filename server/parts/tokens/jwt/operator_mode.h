@@ -17,6 +17,7 @@ namespace pipit {
 class OperatorMode final : public OperatorService {
  public:
   // [before the reactors run] For options that name operators. Errc::io: the directory of the resolver cannot be used.
+  // Errc::invalid_config: an operator has expired.
   static Result<std::unique_ptr<OperatorMode>> open(Broker& broker);
   OperatorMode(Broker& broker, std::unique_ptr<jwt::Resolver> resolver);
   ~OperatorMode() override;

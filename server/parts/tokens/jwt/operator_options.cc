@@ -13,6 +13,7 @@
 #include "server/parts/tokens/https/web_address.h"
 #include "server/parts/tokens/https/web_client.h"
 #include "server/parts/tokens/jwt/account_claims.h"
+#include "server/parts/tokens/jwt/operator_validity.h"
 #include "server/parts/tokens/jwt/user_claims.h"
 
 namespace pipit {
@@ -85,6 +86,14 @@ void validate_operators(const Options& options, ConfigFaults& faults) {
       continue;
     }
     const jwt::OperatorClaims& claims = decoded.value();
+    // This is no error here, because a running server can still reload its other options.
+    if (const std::string why = jwt::validity_fault(claims, jwt::unix_seconds()); !why.empty())
+      faults.warnings.push_back(error_at(at(o.jwts), why + ", so its users cannot log in"));
+    else if (claims.claims.expires != 0)
+      faults.notices.push_back(error_at(
+          at(o.jwts), "the JWT of the operator " + claims.claims.subject + " expires at " +
+                          jwt::date_of(claims.claims.expires) +
+                          "; renew it and reload before then, or its users cannot log in"));
     system_said = system_said || !claims.system_account.empty();
     system_known = system_known || claims.system_account == options.system_account;
     if (claims.min_server_version.empty()) continue;

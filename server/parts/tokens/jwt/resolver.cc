@@ -86,29 +86,51 @@ class DirectoryResolver final : public Resolver {
   }
 
   Result<void> remove(const std::string& account) override {
-    const std::string path = path_of(account).string();
-    const int result =
-        options_.hard_delete ? net::remove_file(path) : net::rename_file(path, path + ".deleted");
+    const int result = net::remove_file(path_of(account).string());
     if (result == 0 || result == -ENOENT) return {};
     return Error{Errc::io, -result, "remove", "the JWT of an account cannot be deleted"};
   }
 
-  std::vector<std::string> list() const override {
+  std::vector<std::string> list() const override { return accounts_with(kJwtSuffix); }
+
+  Result<void> store_tombstone(const std::string& account, const std::string& request) override {
+    if (options_.hard_delete) return {};
+    const auto written = net::replace_file(path_of(account, kTombstoneSuffix).string(), request,
+                                           0600, net::Sync::yes);
+    if (written) return {};
+    return Error{Errc::io, written.error().sys_errno, written.error().where,
+                 "the account is deleted, but its tombstone cannot be written; repeat the request"};
+  }
+
+  std::string tombstone(const std::string& account) const override {
+    return read_file(path_of(account, kTombstoneSuffix).string(), kMaxTokenSize)
+        .value_or(std::string());
+  }
+
+  std::vector<std::string> list_tombstones() const override {
+    return accounts_with(kTombstoneSuffix);
+  }
+
+ private:
+  static constexpr const char *kJwtSuffix = ".jwt", *kTombstoneSuffix = ".jwt.deleted";
+
+  std::vector<std::string> accounts_with(std::string_view suffix) const {
     std::vector<std::string> names;
     std::error_code fault;
     for (fs::directory_iterator at(system_path(options_.dir), fault), end; !fault && at != end;
-         at.increment(fault))
-      if (std::string name = at->path().stem().string();
-          at->path().extension() == ".jwt" && nkey::is_public(name, nkey::Kind::account))
-        names.push_back(std::move(name));
+         at.increment(fault)) {
+      std::string name = at->path().filename().string();
+      if (!name.ends_with(suffix)) continue;
+      name.resize(name.size() - suffix.size());
+      if (nkey::is_public(name, nkey::Kind::account)) names.push_back(std::move(name));
+    }
     std::ranges::sort(names);
     return names;
   }
 
- private:
-  fs::path path_of(const std::string& account) const {
+  fs::path path_of(const std::string& account, const char* suffix = kJwtSuffix) const {
     PIPIT_ASSERT(nkey::is_public(account, nkey::Kind::account));
-    return system_path(options_.dir) / (account + ".jwt");
+    return system_path(options_.dir) / (account + suffix);
   }
 
   Result<void> make_room(const std::string& account) {

@@ -1,8 +1,9 @@
 // A Resolver keeps account JWTs in memory or in a directory, or fetches them from a URL. It does
 // not validate them. One thread at a time, unless noted.
 //
-// The directory has nats-server's layout: ACCOUNT.jwt for each account, and ACCOUNT.jwt.deleted
-// after a soft delete.
+// The directory has nats-server's layout: ACCOUNT.jwt for each account, and a tombstone,
+// ACCOUNT.jwt.deleted, after a soft delete. It contains the operator's request. Earlier releases of
+// both servers kept the deleted JWT there.
 #pragma once
 #include <cstddef>
 #include <functional>
@@ -39,6 +40,14 @@ class Resolver {
   virtual Result<void> store(const std::string& account, const std::string& token) = 0;
   virtual Result<void> remove(const std::string& account) = 0;
   virtual std::vector<std::string> list() const { return {}; }
+
+  // Only a `full` resolver without `hard_delete` stores tombstones. tombstone() is empty if there is none.
+  virtual Result<void> store_tombstone(const std::string& /*account*/,
+                                       const std::string& /*request*/) {
+    return {};
+  }
+  virtual std::string tombstone(const std::string& /*account*/) const { return {}; }
+  virtual std::vector<std::string> list_tombstones() const { return {}; }
 };
 
 inline bool has_directory(const ResolverOptions& options) {
