@@ -304,7 +304,9 @@ void read_timestamp(JsonReader& json, std::optional<proto::Timestamp>& out) {
   if (!out) json.abort(std::move(fault));
 }
 
-void read_stream_request(JsonReader& json, StreamConfigRequest& out) { json.read(out, kRequest); }
+void read_stream_request(JsonReader& json, StreamConfigRequest& out) {
+  json.read(out, JsonShape<StreamConfigRequest>{"StreamConfig", kRequestFields});
+}
 
 void write_transforms(JsonWriter& json, const std::vector<SubjectTransformConfig>& list) {
   json.begin_array();

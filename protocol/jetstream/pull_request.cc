@@ -23,7 +23,8 @@ constexpr proto::JsonField<PullRequest> kPullFields[] = {
     {"id", [](JsonReader& json, PullRequest& r) { json.read(r.pin_id); }},
     {"priority", [](JsonReader& json, PullRequest& r) { json.read(r.priority, "int"); }},
 };
-constexpr proto::JsonShape<PullRequest> kPull{"JSApiConsumerGetNextRequest", kPullFields};
+// nats-server decodes it through a pointer, so its errors name no type.
+constexpr proto::JsonShape<PullRequest> kPull{"", kPullFields};
 
 }  // namespace
 

@@ -20,11 +20,11 @@ std::string fault_of(std::string_view body) {
 TEST_CASE("faults name the request that has them") {
   const std::string at = "json: cannot unmarshal number 1e2 into Go struct field ";
   CHECK(fault_of<ListRequest>(R"({"offset":1e2})") ==
-        at + "JSApiStreamListRequest.ApiPagedRequest.offset of type int");
+        at + "JSApiStreamListRequest.offset of type int");
   CHECK(fault_of<NamesRequest>(R"({"offset":1e2})") ==
-        at + "JSApiStreamNamesRequest.ApiPagedRequest.offset of type int");
+        at + "JSApiStreamNamesRequest.offset of type int");
   CHECK(fault_of<StreamInfoRequest>(R"({"offset":1e2})") ==
-        at + "JSApiStreamInfoRequest.ApiPagedRequest.offset of type int");
+        at + "JSApiStreamInfoRequest.offset of type int");
   CHECK(fault_of<PurgeRequest>(R"({"seq":1e2})") ==
         at + "JSApiStreamPurgeRequest.seq of type uint64");
   CHECK(fault_of<MessageGetRequest>(R"({"batch":1e2})") ==

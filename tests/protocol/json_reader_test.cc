@@ -1,4 +1,4 @@
-// Go's grammar of JSON and its faults: expectations are what Go 1.26's encoding/json says.
+// Go's grammar of JSON and its faults: expectations are what Go 1.27's encoding/json says.
 #include "protocol/json_reader.h"
 
 #include <doctest/doctest.h>
@@ -61,17 +61,17 @@ TEST_CASE("faults of the grammar") {
   CHECK(fault_of("{a}") == "invalid character 'a' looking for beginning of object key string @1");
   CHECK(fault_of("[01]") == "invalid character '1' after array element @2");
   CHECK(fault_of("-x") == "invalid character 'x' in numeric literal @1");
-  CHECK(fault_of("1.x") == "invalid character 'x' after decimal point in numeric literal @2");
-  CHECK(fault_of("1ex") == "invalid character 'x' in exponent of numeric literal @2");
+  CHECK(fault_of("1.x") == "invalid character 'x' in numeric literal @2");
+  CHECK(fault_of("1ex") == "invalid character 'x' in numeric literal @2");
   CHECK(fault_of("nul ") == "invalid character ' ' in literal null (expecting 'l') @3");
   CHECK(fault_of("trux") == "invalid character 'x' in literal true (expecting 'e') @3");
-  CHECK(fault_of("\"\n\"") == "invalid character '\\n' in string literal @1");
-  CHECK(fault_of("\"\\x\"") == "invalid character 'x' in string escape code @2");
-  CHECK(fault_of("\"\\u00g\"") == "invalid character 'g' in \\u hexadecimal character escape @5");
+  CHECK(fault_of("\"\n\"") == "invalid character '\\n' in string @1");
+  CHECK(fault_of("\"\\x\"") == "invalid escape sequence `\\x` in string @2");
+  CHECK(fault_of("\"\\u00g\"") == "invalid escape sequence `\\u00g\"` in string @6");
   CHECK(fault_of("'") == "invalid character '\\'' looking for beginning of value @0");
   CHECK(fault_of(std::string_view("\0", 1)) ==
         "invalid character '\\x00' looking for beginning of value @0");
-  CHECK(fault_of("\x80") == "invalid character '\\u0080' looking for beginning of value @0");
+  CHECK(fault_of("\x80") == "invalid character '\\x80' looking for beginning of value @0");
 }
 
 TEST_CASE("strings are unescaped, and what is no Unicode is replaced") {
