@@ -89,10 +89,8 @@ void Stream::store_fast(Publish& publish, FastBatch& batch, const FastReply& sai
 void Stream::refuse_fast(FastBatch& batch, const FastReply& said, std::string_view reply,
                          const ApiError& error) {
   const bool at_once = batch.held == 1;
-  // nats-server looks at this one when the message is stored, and has taken it by then.
-  const bool is_late = error.is(JsErr::wrong_last_msg_id);
-  if (is_late || FastBatches::is_stillborn(batch, said)) {
-    if (!is_late || said.operation == FastReply::Operation::commit) fast_.close(batch);
+  if (FastBatches::is_stillborn(batch, said)) {
+    fast_.close(batch);
     return tell(batch, reply, answers_.acks().error(error), at_once);
   }
   tell(batch, reply, fast_error(said.seq, error), at_once);

@@ -166,10 +166,12 @@ TEST_CASE_FIXTURE(Fixture, "what was replaced, deleted or ended by a plain messa
   CHECK(entries() == 0);
 }
 
-TEST_CASE_FIXTURE(Fixture, "a message of another schedule neither ends a schedule nor revives it") {
+TEST_CASE_FIXTURE(Fixture,
+                  "a message of another schedule ends a schedule, and does not revive one") {
   constexpr std::string_view kScheduled = "NATS/1.0\r\nNats-Scheduler: other\r\n\r\n";
   schedule("kept", "@at 2026-09-21T14:13:25Z");
-  put("kept", kScheduled, "");
+  schedule("replaced", "@at 2026-09-21T14:13:25Z");
+  put("replaced", kScheduled, "");
   schedule("deleted", "@at 2026-09-21T14:13:25Z");
   REQUIRE(store.purge(setup.id, {"deleted", {}}, 0, 0));
   CHECK_FALSE(schedules->is_active(setup, put("deleted", kScheduled, ""), "deleted"));

@@ -178,8 +178,8 @@ constexpr Row kRows[] = {
      10147, "source filters can not overlap"},
     {R"({"name":"S","mirror":{"name":"O","filter_subject":"a..b"}})", 10049,
      "subject filter 'a..b' for the mirror invalid subject"},
-    {R"({"name":"S","sources":[{"name":"O","filter_subject":"a..b"}]})", 10049,
-     "subject filter 'a..b' for the source: invalid subject"},
+    {R"({"name":"S","sources":[{"name":"O","filter_subject":"a..b"}]})", 10145,
+     "source transform source: invalid subject a..b"},
     {R"({"name":"S","mirror":{"name":"a.b"}})", 10142, "mirrored stream name is invalid"},
     {R"({"name":"S","sources":[{"name":"a.b"}]})", 10141, "sourced stream name is invalid"},
     {R"({"name":"S","mirror":{"name":"S"}})", 10052, "detected cycle"},
@@ -332,7 +332,7 @@ TEST_CASE("no two streams take the same subject") {
         "10065 subjects overlap with an existing stream");
   // Said before what nats-server does not mind at all in an update.
   CHECK(streams.update(R"({"name":"S","subjects":["o.x"],
-                           "sources":[{"name":"none","filter_subject":"a..b"}]})") ==
+                           "num_replicas":3})") ==
         "10065 subjects overlap with an existing stream");
   CHECK(streams.update(R"({"name":"O","subjects":["o.a","o.b"]})") == "");
 }

@@ -72,7 +72,7 @@ ACCEPTED = (
              'answers with "no responders"',
              lambda operation, genuine, pipit: not genuine and pipit[0].startswith("NATS/1.0 503")),
     Accepted("a stream that never held a message reports deleted messages",
-             "names sequence 0",
+             "names sequence 0 before 2.15.4",
              "reports none",
              lambda operation, genuine, pipit: _same_but(NO_DELETED, genuine, pipit)),
     Accepted("`first_seq` of a stream that never had a message, after a purge",

@@ -145,7 +145,7 @@ class Conversation:
             version = "2.9" if self.old else "2.14"
             try:
                 for step in self.steps:
-                    if step.tag not in (None, version):
+                    if step.tag not in (None, version, "pipit" if self.reactors else None):
                         continue
                     got = self._answers(step, version, record)
                     if self._holds(step, version, got):
