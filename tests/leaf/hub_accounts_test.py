@@ -20,6 +20,7 @@ SYSTEM, SHOP, PRICES, NOBODY = (key("A", number) for number in range(1, 5))
 USER = key("U", 1)
 PAST = int(time.time()) - 100
 ANSWERS_EVERY_LOOKUP = 10  # nats-server 2.9 is silent about an account that it does not know
+HAS_TOMBSTONES = 15  # from 2.15.4 on
 REFUSED = "-ERR 'Authorization Violation'"
 SHOP_JWT = account_jwt(OPERATOR, SHOP, iat=PAST)
 REVOKING_JWT = account_jwt(OPERATOR, SHOP, {"revocations": {USER.public: PAST + 1}}, iat=PAST + 1)
@@ -202,6 +203,58 @@ def test_an_account_that_was_deleted_while_the_link_was_down_leaves_a_cache():
         pair.line.heal()
         pair.front.wait_log(f"the hub does not know the account {SHOP.public} any more")
         equal([log_in(pair.front, account) for account in (SHOP, PRICES, NOBODY)], [REFUSED, "PONG", "PONG"])
+
+
+def deletion(account, signer=OPERATOR, **claims):
+    return jwt("", signer, signer.public, {"accounts": [account.public]}, **claims)
+
+
+def test_an_account_that_was_deleted_while_the_link_was_down_leaves_a_full_directory():
+    """Neither its preloaded JWT nor a restart brings it back, but a newer JWT does."""
+    for pair in pairs({SHOP: SHOP_JWT}, {SHOP: SHOP_JWT}, types=["full, allow_delete: true"], minor=HAS_TOMBSTONES):
+        with contextlib.closing(Client(pair.front.port(), jwt=bearer(SHOP))) as page:
+            page.flush()
+            pair.line.cut()
+            pair.push(deletion(SHOP, iat=PAST), "DELETE")
+            pair.line.heal()
+            check("-ERR 'Account Authentication Expired'" in iter(page.line, None))
+        pair.front.wait_log(f"the hub has deleted the account {SHOP.public}: it is deleted here, too")
+        pair.front.stop()
+        pair.push(account_jwt(OPERATOR, PRICES))
+        pair.front.launch()
+        await_links(pair.front)
+        wait_until(lambda pair=pair: pair.stored(PRICES))
+        equal([pair.stored(SHOP), log_in(pair.front, SHOP)], [None, REFUSED])
+        pair.line.cut()
+        pair.push(account_jwt(OPERATOR, SHOP))
+        pair.line.heal()
+        wait_until(lambda pair=pair: log_in(pair.front, SHOP) == "PONG")
+
+
+def test_a_tombstone_needs_the_operators_signature():
+    """The administrator answers in place of a resolver. The last line shows that the others have been read."""
+    held = {SHOP: SHOP_JWT, PRICES: PRICES_JWT}
+    for allows_delete in (True, False):
+        with contextlib.ExitStack() as stack:
+            resolver = f'type: full, interval: "100ms", allow_delete: {json.dumps(allows_delete)}'
+            pair = Pair(stack, PIPIT, resolver, {}, held)
+            pair.admin.subscribe("$SYS.REQ.CLAIMS.PACK")
+            tombstones = [
+                (SHOP, deletion(SHOP, STRANGER)),
+                (SHOP, deletion(SHOP)[:-8] + "A" * 8),
+                (SHOP, deletion(NOBODY)),
+                (SHOP, deletion(SHOP, iat=PAST - 1)),
+                (SHOP, deletion(SHOP, nbf=2**32)),
+                (SHOP, SHOP_JWT),
+                (SYSTEM, deletion(SYSTEM)),
+                (PRICES, deletion(PRICES, iat=PAST, exp=PAST + 1)),
+            ]
+            lines = [f"-{account.public}|{request}" for account, request in tombstones]
+            last = f"{NOBODY.public}|{account_jwt(OPERATOR, NOBODY)}"
+            pair.admin.publish(pair.admin.next().reply, "\n".join(["-|", "-../x|y", *lines, last]))
+            wait_until(lambda pair=pair: pair.stored(NOBODY))
+            kept = [pair.stored(account) for account in (SHOP, SYSTEM, PRICES)]
+            equal(kept, [SHOP_JWT, SYSTEM_JWT, None if allows_delete else PRICES_JWT])
 
 
 def test_a_cache_gives_the_hub_no_jwts():

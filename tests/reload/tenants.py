@@ -174,7 +174,8 @@ class Landlord(contextlib.ExitStack):
         if self.way not in ("full", "cache"):
             self.reload()
             return
-        request = jwt("", OPERATOR, OPERATOR.public, {"accounts": [account_key(number).public for number in numbers]})
+        request = jwt("", OPERATOR, OPERATOR.public, {"accounts": [account_key(number).public for number in numbers]},
+                      iat=next(ISSUED))
         answer = json.loads(cast(NatsClient, self.system).request("$SYS.REQ.CLAIMS.DELETE", request).data)
         check("error" not in answer, answer)
 

@@ -285,8 +285,7 @@ def test_questions_and_answers_are_sealed():
     told = [sealed(binary) for binary in SERVERS]
     for other in told[1:]:
         equal(told[0], other)
-    # A sealed answer proves the service's key, so its signature says no more.
-    equal({name for name, end in told[0].items() if end == REFUSED}, {"plain signed", "sealed by another", "forged"})
+    equal({name for name, end in told[0].items() if end == REFUSED}, {"plain signed", "signed", "sealed by another", "forged"})
 
 
 OPERATOR, SYSTEM = key("O", 1), key("A", 5)
@@ -297,9 +296,12 @@ SCOPE = {"kind": "user_scope", "key": APP_SCOPE.public, "role": "r",
          "template": {**NO_LIMITS, "pub": {"allow": ["a.{{name()}}", "b"]}}}
 
 
+GATE_SCOPE = key("A", 12)
+
+
 def operator_config(**gate):
     accounts = [account_jwt(OPERATOR, SYSTEM),
-                account_jwt(OPERATOR, GATE, {"signing_keys": [GATE_KEY.public], "authorization": {
+                account_jwt(OPERATOR, GATE, {"signing_keys": [GATE_KEY.public, {**SCOPE, "key": GATE_SCOPE.public}], "authorization": {
                     "auth_users": [KEEPER.public], "allowed_accounts": [APP.public], **gate}}),
                 account_jwt(OPERATOR, APP, {"signing_keys": [APP_KEY.public, SCOPE],
                                             "default_permissions": {"pub": {"deny": ["a.c"]}}}),
@@ -332,6 +334,8 @@ def by_account(name, user, server):
         issuer = STRANGER
     elif name.endswith("signed"):
         signer = APP
+    elif name == "answered by a scoped key":
+        signer, said = GATE_SCOPE, {"issuer_account": GATE.public}
     elif name == "for another":
         said = {"issuer_account": APP.public}
     elif name == "for us":
@@ -350,7 +354,7 @@ def with_operators(binary, xkey):
     config = operator_config(**({"xkey": xkey.public} if xkey else {}))
     names = ["app", "inside", "inside by a key", "by a key", "scoped", "for us", "limited", "unnamed", "signed",
              "by a key alone", "by a key of another", "scoped, with terms", "elsewhere", "nowhere", "plain signed",
-             "for another", "refused"]
+             "for another", "answered by a scoped key", "refused"]
     with ServerProcess(binary, config=config) as server:
         port = server.ready().port()
 
@@ -388,7 +392,7 @@ def test_the_service_of_an_account_decides(xkey=None):
             equal(mine, theirs)
     let_in = {name for name, end in told[0][0].items() if end != REFUSED}
     equal(let_in, {"app", "inside", "inside by a key", "by a key", "scoped", "for us", "limited", "unnamed",
-                   "keeper"} | ({"signed", "for another"} if xkey else set()))
+                   "keeper"})
 
 
 def test_so_does_one_that_seals():

@@ -151,6 +151,38 @@ def test_a_deletion_may_name_no_account():
     equal(told_alike(SERVERS, conversation), [False, True])
 
 
+def test_a_deletion_leaves_a_tombstone():
+    """It outlasts a restart, refuses JWTs that are not newer, and is part of a pack."""
+    now = int(time.time()) - 100
+
+    def order(issued, **claims):
+        return jwt("", OPERATOR, OPERATOR.public, {"accounts": [WREN.public]}, iat=issued, **claims)
+
+    deletion = order(now + 1)
+
+    def conversation(binary):
+        def ask(verb, token):
+            with enter(server, SYSTEM) as admin:
+                error = json.loads(admin.request(f"$SYS.REQ.CLAIMS.{verb}", token).data).get("error")
+            return error and error["description"].rpartition(" - ")[2]
+
+        with ServerProcess(binary, config=config("full, allow_delete: true")) as server:
+            told = [ask("UPDATE", account_jwt(OPERATOR, WREN, iat=now))]
+            told += [ask("DELETE", token) for token in (order(now - 1), order(now, exp=now), order(now, nbf=2**32))]
+            told += [ask("DELETE", token) for token in (deletion, order(now))]
+            server.stop()
+            server.launch()
+            with enter(server, SYSTEM) as admin:
+                admin.publish("$SYS.REQ.CLAIMS.PACK", reply=admin.new_inbox())
+                lines = list(iter(lambda: admin.next().data.decode(), ""))
+            equal([line for line in lines if WREN.public in line], [f"-{WREN.public}|{deletion}"])
+            return told + [ask("UPDATE", account_jwt(OPERATOR, WREN, iat=issued)) for issued in (now + 1, now + 2)]
+
+    equal(told_alike(SERVERS, conversation), [
+        None, "jwt was re-issued after the delete", "delete claim is expired", "delete claim is not yet valid", None, None,
+        "jwt was deleted, it must be re-issued", None])
+
+
 def test_the_first_request_of_an_account_is_answered():
     with ServerProcess(PIPIT, config=config(more="reactors: 4")) as server:
         for number in range(10, 40):

@@ -1,10 +1,11 @@
 #!/usr/bin/env python3
 """Proves which JWTs a server in operator mode accepts: large ones, but not older ones of an account, those of a
-key that must not sign, or those of an excluded algorithm; and that a reload cannot change whom it trusts.
+key that must not sign or of an expired operator, or those of an excluded algorithm; and that a reload cannot change whom it trusts.
 
     jwt_trust_test.py PIPIT
 """
 
+import contextlib
 import json
 import signal
 import sys
@@ -12,8 +13,8 @@ import time
 from pathlib import Path
 
 from tests.support.nats_client import NatsClient
-from tests.support.nkeys import account_jwt, jwt, jwt_v1, key, user_jwt
-from tests.support.server_process import Client, ServerProcess, WebClient, check, equal, tap
+from tests.support.nkeys import account_jwt, b64url, jwt, jwt_v1, key, user_jwt
+from tests.support.server_process import Client, ServerProcess, WebClient, check, equal, tap, wait_until
 
 PIPIT = str(Path(sys.argv[1]).resolve())
 HEAD = 'listen: "127.0.0.1:-1"\n'
@@ -25,6 +26,7 @@ SYSTEM, WREN, WREN_KEY, ROBIN = key("A", 1), key("A", 2), key("A", 3), key("A", 
 JOE = key("U", 1)
 OPERATOR_JWT = jwt("operator", OPERATOR, OPERATOR.public, {"signing_keys": [OPERATOR_KEY.public]})
 SYSTEM_JWT = account_jwt(OPERATOR, SYSTEM)
+MONITOR = 'http: "127.0.0.1:-1"\n'
 BEARER = {"bearer_token": True}
 
 
@@ -144,6 +146,73 @@ def case_a_strict_account_activates_imports_only_by_its_signing_keys():
             writer.send("PUB prices 0\r\n")
             writer.flush()
             equal(reader.flush(), received)
+
+
+def case_a_scoped_key_activates_no_import():
+    prices = {"name": "prices", "subject": "prices", "type": "stream"}
+    scope = {"kind": "user_scope", "key": WREN_KEY.public, "role": "r", "template": {}}
+    exporter = account_jwt(OPERATOR, WREN, {"signing_keys": [scope], "exports": [{**prices, "token_req": True}]})
+    for signer, received in ((WREN, ["MSG prices 1 0", ""]), (WREN_KEY, [])):
+        terms = {"subject": "prices", "kind": "stream", "issuer_account": WREN.public}
+        token = jwt("activation", signer, ROBIN.public, terms)
+        importer = account_jwt(OPERATOR, ROBIN, {"imports": [{**prices, "account": WREN.public, "token": token}]})
+        with ServerProcess(PIPIT, config=config({WREN: exporter, ROBIN: importer})) as server:
+            reader, writer = Client(server.ready().port()), Client(server.port())
+            equal([log_in(reader, user_jwt(ROBIN, JOE)), log_in(writer, user_jwt(WREN, JOE))], ["PONG"] * 2)
+            reader.send("SUB prices 1")
+            reader.flush()
+            writer.send("PUB prices 0\r\n")
+            writer.flush()
+            equal(reader.flush(), received)
+
+
+def expiring_server(stack, accounts):
+    """Returns the server with a connected administrator, and its operator's JWT, when that has expired."""
+    for seconds in (2, 10, 40):  # a slow machine may need longer to start
+        operator = jwt("operator", OPERATOR, OPERATOR.public, exp=int(time.time()) + seconds)
+        server = stack.enter_context(ServerProcess(PIPIT, config=config(accounts, operator=operator) + MONITOR))
+        with contextlib.suppress(AssertionError, OSError):
+            admin = stack.enter_context(NatsClient(server.ready().port(), jwt=user_jwt(SYSTEM, JOE, BEARER)))
+            admin.flush()
+            break
+        server.allow_status(1)
+    wait_until(lambda: answer(server, user_jwt(WREN, JOE)) == REFUSED)
+    return server, admin, operator
+
+
+def case_an_expired_operator_admits_nobody():
+    accounts = {WREN: account_jwt(OPERATOR, WREN)}
+    with contextlib.ExitStack() as stack:
+        server, admin, operator = expiring_server(stack, accounts)
+        pushed = admin.request(f"$SYS.REQ.ACCOUNT.{WREN.public}.CLAIMS.UPDATE", account_jwt(OPERATOR, WREN))
+        check("JWT expired at" in json.loads(pushed.data)["error"]["description"], pushed.data)
+        reload(server, config(accounts, operator=operator) + MONITOR + "ping_max: 7")
+        server.wait_log("Reloaded server configuration")
+    for period, cause in (({"exp": 1}, "expired at 1970"), ({"nbf": 2**32}, "is not valid before 2106")):
+        text = config(accounts, operator=jwt("operator", OPERATOR, OPERATOR.public, **period))
+        with ServerProcess(PIPIT, config=text) as server:
+            code, log = server.end()
+            check(code == 1 and f'server.conf:2:1: trusted operator "{OPERATOR.public}" JWT {cause}' in log, log)
+
+
+def case_post_quantum_credentials_are_refused_with_the_cause():
+    """The keys and signatures have the prefix and the sizes of ML-DSA-44."""
+    refused = "-ERR 'Authorization Violation: post-quantum credentials are not supported; use Ed25519 keys'"
+    signature, user = b64url(bytes(2420)), "UPQ2" + "A" * 2104
+    header = b64url(b'{"typ":"JWT","alg":"ML-DSA-44"}')
+    by_account = f"{header}.{user_jwt(WREN, JOE).split('.')[1]}.{signature}"
+    operators = config({WREN: account_jwt(OPERATOR, WREN)}) + f"default_sentinel: {user_jwt(WREN, JOE, BEARER)}"
+    nkeys = HEAD + f"authorization {{ users: [ {{ nkey: {JOE.public} }} ] }}\n"
+    for text, connect in (
+        (operators, {"jwt": by_account}),
+        (operators, {"jwt": jwt("user", WREN, user[:60], {"pub_key": user}), "sig": signature}),
+        (nkeys, {"nkey": user, "sig": signature}),
+        (nkeys + "max_connect_line: 64KB", {"nkey": user, "sig": signature}),
+    ):
+        with ServerProcess(PIPIT, config=text) as server, contextlib.closing(Client(server.ready().port())) as client:
+            client.send("CONNECT " + json.dumps(connect, separators=(",", ":")))
+            equal(client.line(), refused)
+            server.wait_log("post-quantum")
 
 
 def case_allowed_algorithms_can_exclude_the_first_version():
