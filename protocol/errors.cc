@@ -44,6 +44,10 @@ std::string too_many_tokens(std::string_view subject) {
   return with_subject("Subscription to ", subject) + ", too many tokens";
 }
 
+bool is_refusal(std::string_view error) {
+  return error.starts_with(kAuthorization) || error.starts_with(kProtectedMode);
+}
+
 }  // namespace err
 
 std::string_view reason_text(CloseReason reason) {

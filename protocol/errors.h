@@ -12,8 +12,8 @@ inline constexpr std::string_view kUnknownOperation = "Unknown Protocol Operatio
 inline constexpr std::string_view kControlLine = "maximum control line exceeded";
 inline constexpr std::string_view kMaxPayload = "Maximum Payload Violation";
 inline constexpr std::string_view kAuthorization = "Authorization Violation";
-// Followed by the cause and the remedy. Official clients recognise a login error by its beginning.
-inline constexpr std::string_view kProtectedMode = "Authorization Violation: protected mode: ";
+// Followed by the cause and the remedy. It contains no login error, after two of which official clients stop reconnecting.
+inline constexpr std::string_view kProtectedMode = "Protected Mode: ";
 inline constexpr std::string_view kAuthTimeout = "Authentication Timeout";
 inline constexpr std::string_view kAuthExpired = "User Authentication Expired";
 inline constexpr std::string_view kAccountExpired = "Account Authentication Expired";
@@ -45,6 +45,9 @@ std::string subscribe_violation(std::string_view subject, std::string_view queue
 std::string subscription_removed(std::string_view subject, std::string_view queue,
                                  std::string_view sid);
 std::string too_many_tokens(std::string_view subject);
+
+// True if a server that sends `error` has read the client's CONNECT, and does not admit it.
+bool is_refusal(std::string_view error);
 }  // namespace err
 
 enum class CloseReason : uint8_t {

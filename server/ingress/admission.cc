@@ -216,7 +216,14 @@ bool Admission::is_shut_out(bool by_settings, std::string_view user) const {
 void Admission::refuse_outsider() {
   const std::string why = protection_text(settings().options, client_.way_);
   log_denial(why);
-  client_.reject(CloseReason::auth_violation, std::string(proto::err::kProtectedMode).append(why));
+  std::string error = std::string(proto::err::kProtectedMode).append(why);
+  // After an error that it does not know, the JavaScript client waits 20 s, and then reports only a timeout. So it also gets
+  // one that it knows. It gives up after two of those in a row, which the unknown one prevents.
+  if (const std::string& lang = client_.details().lang; lang == "nats.js" || lang == "nats.ws") {
+    client_.report_error(error);
+    error.append(" (sent as an authentication timeout, so that this client tries again)");
+  }
+  client_.reject(CloseReason::auth_violation, error);
 }
 
 // The monitoring page requires a named user if the server has authentication.

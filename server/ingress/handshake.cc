@@ -196,6 +196,10 @@ void Handshake::fail_tls(std::string_view why) {
 
 // ---- WebSocket.
 
+void Handshake::on_settings(const Settings& /*before*/) {
+  ingress_.follow_origins(reactor_.settings().options);
+}
+
 // After an -ERR that they do not know, official clients wait 20 s for more. A refused request ends their attempt at once,
 // and they try again later.
 bool Handshake::admits(const net::WsUpgrade& request) {

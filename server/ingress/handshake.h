@@ -55,6 +55,7 @@ class Handshake final : public InternalEndpoint, private net::StreamHandler {
     return Delivered::no;
   }
   bool send_lame_duck() override;
+  void on_settings(const Settings& before) override;
 
  private:
   // StreamHandler. No bytes come before the endpoint is made.

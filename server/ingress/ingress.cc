@@ -8,6 +8,7 @@
 #include "server/broker/broker.h"
 #include "server/config/config.h"
 #include "server/ingress/handshake.h"
+#include "server/ingress/untrusted_page.h"
 #include "transport/http/head.h"
 
 namespace pipit {
@@ -64,9 +65,16 @@ std::unique_ptr<net::ByteStream> Ingress::add_websocket(Reactor& reactor,
       std::move(on_open));
 }
 
-// A reload changes only whether HTTP requests are accepted.
+void Ingress::follow_origins(const Options& options) {
+  if (allowed_origins_ == options.websocket.allowed_origins) return;
+  allowed_origins_ = options.websocket.allowed_origins;
+  for (auto& each : ws_rules_) each.second.allowed_origins = origins_of(allowed_origins_);
+}
+
+// A reload changes only the origins, and whether HTTP requests are accepted.
 const net::WsHandshakeRules& Ingress::websocket_rules(const Options& options, WayIn way,
                                                       bool proxied) {
+  follow_origins(options);
   const auto [found, is_new] = ws_rules_.try_emplace({way.listener, proxied});
   net::WsHandshakeRules& rules = found->second;
   const WebsocketOptions& websocket = options.websocket;
@@ -84,9 +92,7 @@ const net::WsHandshakeRules& Ingress::websocket_rules(const Options& options, Wa
   rules.kept_cookies = {websocket.jwt_cookie, websocket.user_cookie, websocket.pass_cookie,
                         websocket.token_cookie};
   std::erase(rules.kept_cookies, "");
-  for (const std::string& text : websocket.allowed_origins)
-    if (net::WsOrigin origin; net::parse_origin(text, origin))
-      rules.allowed_origins.push_back(origin);
+  rules.allowed_origins = origins_of(allowed_origins_);
   return rules;
 }
 

@@ -9,7 +9,9 @@
 #include <functional>
 #include <map>
 #include <memory>
+#include <string>
 #include <utility>
+#include <vector>
 
 #include "server/accounts/way_in.h"
 #include "server/broker/reactor.h"
@@ -46,6 +48,8 @@ class Ingress {
   void accept_websocket(Reactor& reactor, std::unique_ptr<net::ByteStream> stream, WayIn way,
                         const net::WsHandshakeRules& rules, std::unique_ptr<PeerInfo> peer);
 
+  // Puts `allowed_origins` into the rules that this has handed out. Call it before they judge a request after a reload.
+  void follow_origins(const Options& options);
   // Call it after each turn of the reactor.
   void end_turn(const Settings& now);
   // Reports the memory of TLS and of incomplete request heads to the reactor.
@@ -73,7 +77,8 @@ class Ingress {
   const Listeners* const listeners_;
   std::array<OpenEndpoint, static_cast<size_t>(Protocol::internal)> protocols_;
   std::map<std::pair<uint16_t, bool>, net::WsHandshakeRules>
-      ws_rules_;  // by listener and `proxied`
+      ws_rules_;                              // by listener and `proxied`
+  std::vector<std::string> allowed_origins_;  // that all of ws_rules_ have
   net::WsScratch ws_scratch_;
   net::TlsScratch tls_scratch_;
   size_t ws_max_message_ = 0;

@@ -11,6 +11,7 @@
 #include "server/accounts/abuse_address.h"
 #include "server/accounts/users.h"
 #include "server/accounts/way_in.h"
+#include "server/broker/broker.h"
 #include "server/broker/peer_info.h"
 #include "server/broker/settings.h"
 #include "server/ingress/listener.h"
@@ -20,11 +21,14 @@
 namespace pipit {
 namespace {
 
+bool is_wildcard(const std::string& host) {
+  const std::string ip = net::parse_ip(host);
+  return !ip.empty() && ip.find_first_not_of('\0') == std::string::npos;
+}
+
 bool is_protected_port(const Options& options, WayIn way) {
   if (way.is_further_listener() && !options.listeners[way.listener].unix_path.empty()) return false;
-  const std::string ip = net::parse_ip(options.host);
-  const bool is_wildcard = !ip.empty() && ip.find_first_not_of('\0') == std::string::npos;
-  return host_and_port(options, way).first.empty() && !is_wildcard;
+  return host_and_port(options, way).first.empty() && !is_wildcard(options.host);
 }
 
 // The counterpart of lacks_login() for a whole way.
@@ -33,6 +37,16 @@ bool accepts_without_login(const Options& options, WayIn way) {
     return false;
   return !requires_login(options, way) || no_auth_user_of(options, way) == kGlobalUser ||
          mqtt_name_of(options, way) == MqttLogin::Name::unchecked;
+}
+
+// The top-level host belongs to the client port, so the other ports count only if that one is off.
+bool clients_need_login(const Options& options) {
+  bool needs_login = false;
+  for (const WayIn way : open_listeners(options)) {
+    if (way == kNatsTcp) return !accepts_without_login(options, way);
+    needs_login |= way.protocol != Protocol::leaf && !accepts_without_login(options, way);
+  }
+  return needs_login;
 }
 
 // Whether the two ways use the same port.
@@ -70,9 +84,19 @@ bool lacks_login(const Settings& now, WayIn way, const PeerInfo& info, bool by_s
   return mqtt_name_of(now.options, way) == MqttLogin::Name::unchecked;
 }
 
-bool is_monitoring_closed(const Options& options, const net::PeerAddress& peer) {
-  // With a top-level host, the port is bound to that.
-  return options.monitor_host().empty() && !is_loopback(peer.host);
+bool is_monitoring_protected(const Options& options) {
+  return options.http_host.empty() &&
+         (options.host.empty() || (!is_loopback(options.host) && clients_need_login(options)));
+}
+
+bool is_monitoring_closed(const Broker& broker, int listener, const net::PeerAddress& peer) {
+  if (is_loopback(peer.host)) return false;
+  // A server that imports a store has no logins of its own.
+  const bool is_protected = broker.imports_store
+                                ? broker.options.http_host.empty()
+                                : is_monitoring_protected(broker.settings()->options);
+  // Loopback cannot reach a port that is bound to another address. This machine then comes from that address.
+  return is_protected && peer.host != net::ip_text(net::local_address(listener).ip);
 }
 
 std::string protection_text(const Options& options, WayIn way) {
@@ -80,15 +104,16 @@ std::string protection_text(const Options& options, WayIn way) {
   const std::string name = port_name(way);
   std::string text = is_monitoring ? "except for /healthz, " : "without a login, ";
   text.append(name).append(" serves only loopback");
-  if (!options.host.empty() && !is_loopback(options.host)) text.append(" and the top-level host");
+  if (!options.host.empty() && !is_loopback(options.host) && !is_wildcard(options.host))
+    text.append(is_monitoring ? " and this machine" : " and the top-level host");
   text.append("; to open it, write an address such as 0.0.0.0 in ");
   if (way.is_further_listener()) text.append(name);
   text.append(way.is_further_listener() ? ".listen"
-              : is_monitoring           ? (options.https_port != 0 ? "https" : "http")
-              : way == kNatsTcp         ? "host or listen (flag -a)"
-              : way == kMqttTcp         ? "mqtt.host or mqtt.listen"
-              : way == kLeafTcp         ? "leafnodes.host or leafnodes.listen"
-                                        : "websocket.host or websocket.listen");
+              : is_monitoring   ? (options.https_port != 0 ? "https (flag -ms)" : "http (flag -m)")
+              : way == kNatsTcp ? "host or listen (flag -a)"
+              : way == kMqttTcp ? "mqtt.host or mqtt.listen"
+              : way == kLeafTcp ? "leafnodes.host or leafnodes.listen"
+                                : "websocket.host or websocket.listen");
   return text;
 }
 
@@ -103,7 +128,7 @@ std::vector<std::string> protection_notices(const Options& options) {
   std::vector<std::string> lines;
   for (const WayIn port : open_listeners(options))
     if (refuses_other_machines(options, port)) lines.push_back(protection_text(options, port));
-  if (options.monitor_port() != 0 && options.monitor_host().empty())
+  if (options.monitor_port() != 0 && is_monitoring_protected(options))
     lines.push_back(protection_text(options, kPageClient));
   return lines;
 }

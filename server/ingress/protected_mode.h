@@ -14,6 +14,7 @@
 
 namespace pipit {
 
+struct Broker;
 struct Settings;
 
 // Decides which connections to one port need a login. Immutable, because a reload cannot change a host.
@@ -36,8 +37,11 @@ class PortProtection {
 bool lacks_login(const Settings& now, WayIn way, const PeerInfo& info, bool by_settings,
                  std::string_view user);
 
-// True if the monitoring port, which has no login, answers only /healthz to this peer.
-bool is_monitoring_closed(const Options& options, const net::PeerAddress& peer);
+// True if the monitoring port answers only /healthz to other machines. It has no login, so the top-level host opens it only
+// if clients need none either.
+bool is_monitoring_protected(const Options& options);
+// The same for one peer, by the current settings. `listener` is the port's socket. [any thread]
+bool is_monitoring_closed(const Broker& broker, int listener, const net::PeerAddress& peer);
 
 // Explains a refusal on the port of `way`, and names the key that opens this port. For clients and the log.
 std::string protection_text(const Options& options, WayIn way);

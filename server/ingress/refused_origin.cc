@@ -12,8 +12,9 @@ namespace pipit {
 
 std::string refused_origin_line(std::string_view fault, Reactor& reactor) {
   std::string line = std::string(kOriginNotAllowed).append(fault);
-  line += ". If the page is yours, list its origin in `allowed_origins` of `websocket`";
-  if (reactor.settings().options.websocket.same_origin) line += ", and remove `same_origin`";
+  line.append(". If the page is yours, ").append(kListTheOrigin);
+  if (reactor.settings().options.websocket.same_origin)
+    line += ". First remove `same_origin`, which needs a restart";
   return throttled_refusal(std::move(line), reactor);
 }
 

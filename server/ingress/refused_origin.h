@@ -15,5 +15,8 @@ std::string refused_origin_line(std::string_view fault, Reactor& reactor);
 std::string throttled_refusal(std::string line, Reactor& reactor);
 
 inline constexpr std::string_view kOriginNotAllowed = "origin not allowed: ";
+inline constexpr std::string_view kListTheOrigin =
+    "list its origin in `allowed_origins` of `websocket`, and reload. That list must be complete, "
+    "because it refuses all other pages, including those of this server";
 
 }  // namespace pipit

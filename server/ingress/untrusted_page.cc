@@ -76,25 +76,32 @@ bool is_listed_name(const Options& options, const std::string& name) {
          std::ranges::any_of(options.websocket.allowed_origins, is_its_origin);
 }
 
-// Scripts cannot set or remove any of these headers.
+// Scripts cannot remove any of these headers, and can set only Accept-Language.
 bool may_be_rebound(const net::HttpHead& head, const std::string& name) {
   // A browser sends this only to its own machine, and by HTTPS, where the certificate has proved the name.
   if (head.field("Sec-Fetch-Site")) return false;
   std::string scheme;
   const std::optional<std::string> origin = origin_host_of(head, scheme);
   if (!scheme.empty() && (scheme != "http" || origin != name)) return false;
-  if (head.has_token("Upgrade", "websocket")) return origin.has_value();
-  // Browsers accept more encodings than Go's client, which Prometheus uses.
-  return head.field("Accept-Encoding").value_or("gzip") != "gzip";
+  return origin || (!head.has_token("Upgrade", "websocket") && head.field("Accept-Language"));
 }
 
 // Empty: the request is safe from DNS rebinding.
 std::string unlisted_name_of(const Options& options, const net::HttpHead& head, bool tls) {
-  if (tls) return {};
-  const std::string name = host_name_of(head.field("Host").value_or(""));
-  if (is_private_name(name) || !may_be_rebound(head, name) || is_listed_name(options, name))
-    return {};
-  return proto::abridged(name);
+  for (auto [header, values] : head.fields) {
+    // The port's certificate proves only the name that a proxy has used. A page may put its own names before the proxy's.
+    if (!net::equals_ignoring_case(header, "X-Forwarded-Host") &&
+        (tls || !net::equals_ignoring_case(header, "Host")))
+      continue;
+    while (!values.empty()) {
+      const std::string_view value = values.substr(0, values.find(','));
+      values.remove_prefix(std::min(value.size() + 1, values.size()));
+      const std::string name = host_name_of(net::trim(value));
+      if (!is_private_name(name) && may_be_rebound(head, name) && !is_listed_name(options, name))
+        return proto::abridged(name);
+    }
+  }
+  return {};
 }
 
 std::string fault_of_unlisted_name(const std::string& name) {
@@ -114,6 +121,13 @@ std::string_view public_user_of(const Settings& now, WayIn way, const PageTrust&
 
 }  // namespace
 
+std::vector<net::WsOrigin> origins_of(const std::vector<std::string>& listed) {
+  std::vector<net::WsOrigin> origins;
+  for (const std::string& text : listed)
+    if (net::WsOrigin origin; net::parse_origin(text, origin)) origins.push_back(origin);
+  return origins;
+}
+
 bool is_foreign(const net::HttpHead& head, const std::vector<std::string>& listed) {
   std::string scheme;
   const std::optional<std::string> host = origin_host_of(head, scheme);
@@ -124,9 +138,7 @@ bool is_foreign(const net::HttpHead& head, const std::vector<std::string>& liste
       is_local_name(*host))
     return false;
   net::WsHandshakeRules rules;
-  for (const std::string& text : listed)
-    if (net::WsOrigin origin; net::parse_origin(text, origin))
-      rules.allowed_origins.push_back(origin);
+  rules.allowed_origins = origins_of(listed);
   return rules.allowed_origins.empty() || net::origin_fault(head, rules).has_value();
 }
 
@@ -146,10 +158,9 @@ PageTrust trust_of(const Options& options, const net::HttpHead& head, bool tls) 
 
 std::string fault_of_page_trust(const PageTrust& page) {
   if (page.has_unlisted_host) return fault_of_unlisted_name(page.name);
-  return std::string(kOriginNotAllowed) + proto::quoted(page.name) +
-         " is another site, which needs its own password or token. If the page is yours, " +
-         (page.name == "null" ? "serve it from this host or from localhost"
-                              : "list its origin in `allowed_origins` of `websocket`");
+  return (std::string(kOriginNotAllowed) + proto::quoted(page.name))
+      .append(" is another site, which needs its own password or token. If the page is yours, ")
+      .append(page.name == "null" ? "serve it from this host or from localhost" : kListTheOrigin);
 }
 
 bool may_try_login(const Settings& now, WayIn way, const PageTrust& page, bool has_credentials) {

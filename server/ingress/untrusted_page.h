@@ -3,7 +3,7 @@
 // - A foreign page belongs to another site. It must send its own credentials, or be the no_auth_user that was configured
 //   for its WebSocket port.
 // - After DNS rebinding, the browser takes an attacker's page for one of this server, and only the host name reveals that.
-//   A request for an unlisted name must have credentials.
+//   A request with an unlisted name in Host or X-Forwarded-Host must have credentials.
 //
 // They only add refusals to those of `same_origin` and `allowed_origins`. Any thread.
 #pragma once
@@ -13,6 +13,7 @@
 #include "server/accounts/way_in.h"
 #include "server/broker/peer_info.h"
 #include "transport/http/head.h"
+#include "transport/websocket/ws_handshake.h"
 
 namespace pipit {
 
@@ -21,6 +22,8 @@ struct Login;
 struct LoginRequest;
 struct Settings;
 
+// Leaves out the entries that are no origins, such as "*".
+std::vector<net::WsOrigin> origins_of(const std::vector<std::string>& listed);
 // True if the request's origin is `null`, or a site that is neither the request's host, nor on the browser's machine, nor
 // in `listed`. Without an Origin header, Sec-Fetch-Site decides.
 bool is_foreign(const net::HttpHead& head, const std::vector<std::string>& listed);

@@ -10,6 +10,7 @@
 #include <type_traits>
 
 #include "protocol/ascii.h"
+#include "server/address/host_port.h"
 #include "server/config/config_advice.h"
 #include "server/config/config_cluster.h"
 #include "server/config/config_origins.h"
@@ -168,7 +169,8 @@ void set_host(Parsed& p) {
 }
 
 // The container image sets the variable, because there each client seems to come from another machine. Unlike -a, it
-// replaces no host that the user has written. The monitoring port follows the client port.
+// replaces no host that the user has written. The monitoring port gets the client port's host as its own, so it is
+// open also if clients need a login.
 void apply_default_host(Options& options) {
   const char* const given = std::getenv("PIPIT_DEFAULT_HOST");
   if (given == nullptr) return;
@@ -176,6 +178,7 @@ void apply_default_host(Options& options) {
     if (host.empty() && port != 0) host = given;
   };
   fill(options.host, options.port);
+  if (options.http_host.empty() && options.monitor_port() != 0) options.http_host = options.host;
   fill(options.websocket.host, options.websocket.port);
   fill(options.mqtt.host, options.mqtt.port);
   fill(options.leafnodes.host, options.leafnodes.port);
@@ -187,6 +190,18 @@ void set_port(Parsed& p) {
     p.apply([n](Options& o, ProcessOptions&) {
       o.port = *n == 0 ? Options().port : static_cast<int>(*n);
     });
+}
+
+// "8222" or "10.0.0.5:8222". A port alone keeps the host of the file.
+Handle monitor_address(int Options::*port) {
+  return [port](Parsed& p) {
+    const std::optional<HostPort> address = parse_host_port(p.value);
+    if (!address || !address->port) return number(port, -1, 65535)(p);
+    p.apply([port, host = address->host, n = *address->port](Options& o, ProcessOptions&) {
+      if (!host.empty()) o.http_host = host;
+      o.*port = n;
+    });
+  };
 }
 
 void set_reactors(Parsed& p) {
@@ -231,8 +246,8 @@ const std::vector<Flag>& all_flags() {
       {{"p", "port"}, false, &set_port},
       {{"n", "name", "server_name"}, false, text(&O::server_name)},
       {{"client_advertise"}, false, text(&O::client_advertise)},
-      {{"m", "http_port"}, false, number(&O::http_port, -1, 65535)},
-      {{"ms", "https_port"}, false, number(&O::https_port, -1, 65535)},
+      {{"m", "http_port"}, false, monitor_address(&O::http_port)},
+      {{"ms", "https_port"}, false, monitor_address(&O::https_port)},
       {{"reactors"}, false, &set_reactors},
       {{"memory_limit"}, false, &set_memory_limit},
       {{"user"}, false, credential(&Authorization::user)},
@@ -403,8 +418,8 @@ Server:
     -p, --port PORT               listen for clients on PORT (default 4222, -1: any free port)
     -n, --name NAME               server name (default: the server id)
     -P, --pid FILE                write the process id to FILE
-    -m, --http_port PORT          serve monitoring on PORT
-    -ms, --https_port PORT        serve monitoring on PORT over HTTPS
+    -m, --http_port [HOST:]PORT   serve monitoring on PORT; with HOST, also to other machines
+    -ms, --https_port [HOST:]PORT the same over HTTPS
     -c, --config FILE             configuration file
     -t                            check the configuration and exit
         --test_reload FILE        with -t: check that a reload can apply FILE (exit code 3 if not)

@@ -119,7 +119,7 @@ PORTS = {
     "websocket": Port("websocket clients", "websocket.host or websocket.listen"),
     "mqtt": Port("MQTT clients", "mqtt.host or mqtt.listen"),
     "leafnodes": Port("leafnode connections", "leafnodes.host or leafnodes.listen"),
-    "monitor": Port("http monitor", "http"),
+    "monitor": Port("http monitor", "http (flag -m)"),
     **{f"listener {index}": Port("", f"listeners[{index}].listen") for index in range(4)},
 }
 ENTRANCES = {
@@ -206,6 +206,16 @@ TABLE = [
     Row("a host for monitoring", {OTHER: HEALTH | on("monitor")}, set(PORTS) - {"monitor"}, monitor=f'http: "{SERVER}:-1"'),
     Row("the image's default", {OTHER: ALL}, environment={"PIPIT_DEFAULT_HOST": "0.0.0.0"}),
     Row("users", {ANN: CLIENTS, NOBODY: PUBLIC}, ["monitor"], top=USERS % ""),
+    Row("users and a wildcard", {ANN: CLIENTS, replace(ANN, source=SERVER): CLIENTS, replace(LOCAL, user="ann", password="secret"): ALL},
+        ["monitor"], top=USERS % "" + ANY),
+    Row("users and a top-level address", {ANN: CLIENTS, replace(ANN, source=SERVER): ALL}, ["monitor"],
+        top=USERS % "" + f"host: {SERVER}"),
+    Row("users on loopback", {replace(LOCAL, user="ann", password="secret"): ALL}, top=USERS % "" + "host: 127.0.0.1"),
+    Row("certificates and a wildcard", {Visitor(certificate="ann"): CLIENTS}, ["monitor"], top=ANY, tls={"verify": True}),
+    Row("a system account and a wildcard", {OTHER: ALL}, top=f"{SYSTEM_ONLY}\n{ANY}"),
+    Row("users and -m with an address", {ANN: ALL}, top=USERS % "", flags=("-m", "0.0.0.0:-1")),
+    Row("users in the image", {ANN: ALL}, top=USERS % "", environment={"PIPIT_DEFAULT_HOST": "0.0.0.0"}),
+    Row("users and a wildcard in the image", {ANN: ALL}, top=USERS % "" + ANY, environment={"PIPIT_DEFAULT_HOST": "0.0.0.0"}),
     Row("a login for WebSockets only", {replace(ANN, refusal=""): HEALTH | on("websocket") - {"leaf_ws"} | {"ws_listener"}},
         set(PORTS) - {"websocket", "listener 1"}, websocket="authorization { user: ann, password: secret }"),
     Row("users of leafnodes", {ANN: HEALTH | {"leaf", "leaf_ws", "leaf_listener"}}, set(PORTS) - {"leafnodes", "listener 3"},
@@ -231,8 +241,8 @@ TABLE = [
     Row("a page of another site", {FOREIGN: NO_PAGES, replace(FOREIGN, source="127.0.0.1", target="127.0.0.1"): NO_PAGES,
         replace(FOREIGN, user="ann", password="secret"): NO_PAGES}, top=ANY),
     Row("a page of another site has a password", {replace(FOREIGN, user="ann", password="secret"): NO_PAGES | SOCKETS},
-        top=USERS % "" + ANY),
-    Row("a page of another site uses a certificate", {replace(FOREIGN, certificate="ann"): NO_PAGES}, top=ANY,
+        ["monitor"], top=USERS % "" + ANY),
+    Row("a page of another site uses a certificate", {replace(FOREIGN, certificate="ann"): NO_PAGES}, ["monitor"], top=ANY,
         tls={"verify": True}),
     Row("the library's defaults", {LOCAL: ALL, OTHER: HEALTH}, USUAL, is_embedded=True),
     Row("the library on loopback", {LOCAL: ALL, OTHER: {"ws_healthz"} | BOUND}, ("websocket", "mqtt", "leafnodes"),
@@ -307,7 +317,7 @@ def a_client_without_connect_is_refused():
 
 def a_silent_client_learns_the_cause():
     with ServerProcess(PIPIT, "port: -1, authorization { timeout: 0.1 }") as server:
-        check(PROTECTED in Client(dial(server.port(), OTHER)).expect("-ERR 'Authorization Violation"))
+        check(PROTECTED in Client(dial(server.port(), OTHER)).expect("-ERR 'Protected Mode"))
 
 
 def devices_get_a_connack_that_they_can_read():
@@ -326,6 +336,16 @@ def a_reload_that_removes_the_login_closes_every_machine():
             server.send(signal.SIGHUP)
             server.wait_log("stay closed")
             equal((far.line(), near.line()), (None, None))
+
+
+def a_reload_that_adds_a_login_closes_the_monitoring_port():
+    config = f"port: -1, http_port: -1, {ANY}\n"
+    with ServerProcess(PIPIT, config) as server:
+        equal(by_http(dial(server.monitor_port(), OTHER), OTHER, None, "/connz"), None)
+        server.ready().config.write_text(config + USERS % "")
+        server.send(signal.SIGHUP)
+        server.wait_log("Reloaded server configuration")
+        check(PROTECTED in by_http(dial(server.monitor_port(), OTHER), OTHER, None, "/connz"))
 
 
 def a_hub_advertises_no_address_that_refuses_the_leaf_node():
@@ -417,6 +437,7 @@ CASES = [(row.name, partial(check_row, row)) for row in TABLE] + [
         a_silent_client_learns_the_cause,
         devices_get_a_connack_that_they_can_read,
         a_reload_that_removes_the_login_closes_every_machine,
+        a_reload_that_adds_a_login_closes_the_monitoring_port,
         a_hub_advertises_no_address_that_refuses_the_leaf_node,
         a_unix_socket_needs_no_login,
         an_adopted_socket_needs_no_login,

@@ -48,7 +48,7 @@ class Page:
 
     def headers(self):
         origin = [f"Origin: {self.origin}"] if self.origin else []
-        return [*origin, *self.more, "Accept-Encoding: gzip, deflate"]
+        return [*origin, *self.more, "Accept-Language: en"]
 
 
 FRAME = ("Sec-Fetch-Site: cross-site", "Sec-Fetch-Dest: iframe")
@@ -72,6 +72,8 @@ PAGES = [
     Page(FOREIGN, more=FRAME),
     Page(REBOUND, "http://other.example:8080", "other.example:8080"),
     Page(REBOUND, "http://other.example", "other.example.", ("X-Forwarded-Host: localhost",)),
+    Page(TRUSTED, "http://listed.example", more=("X-Forwarded-Host: listed.example",)),
+    Page(REBOUND, "http://other.example", more=("X-Forwarded-Host: other.example",)),
 ]
 # The HTTP API has always refused every origin but its own.
 SAME_ORIGIN = [page for page in PAGES if page.origin.partition("://")[2] in ("", page.host) and page.origin != "null"]
@@ -115,6 +117,13 @@ def head_of(answer):
 
 def status(*request):
     return int(ask(*request)[0].split()[1])
+
+
+def new_token(port):
+    with connected(port) as line, line.makefile("rb") as answer:
+        line.sendall(b"POST /token HTTP/1.0\r\nCookie: user=ann; pass=secret\r\n\r\n")
+        head_of(answer)
+        return json.load(answer)["token"]
 
 
 def answers_ping(client):
@@ -173,7 +182,7 @@ def a_secret_that_nothing_checks_is_none():
         for connect in ({}, {"jwt": "x"}, {"nkey": "x", "sig": "x"}, {"user": "guest", "auth_token": "x"}):
             check(answers_ping(WebClient(port, **connect)), connect)
             check(not answers_ping(WebClient(port, [f"Origin: {OTHER}"], **connect)), connect)
-        server.wait_log(f'"{OTHER}" is another site.*`allowed_origins`')
+        server.wait_log(f'"{OTHER}" is another site.*`allowed_origins`.*must be complete')
 
 
 @case("unchecked_names", "own_user", "inherited_user")
@@ -198,6 +207,30 @@ def a_listed_origin_is_trusted_and_so_is_its_name():
 
 
 @case()
+def a_reload_replaces_the_allowed_origins():
+    first, second = Page(TRUSTED, "http://first.example"), Page(TRUSTED, "http://second.example")
+    with (
+        running({"websocket": {"allowed_origins": [first.origin]}}) as server,
+        connected(port := server.port("websocket clients")) as line,
+        line.makefile("rb") as answer,
+    ):
+        for count, (listed, other) in enumerate(((first, second), (second, first), (first, second))):
+            early = connected(port)  # its handshake ends after the reload
+            server.config.write_text(json.dumps(merged(BASE, {"websocket": {"allowed_origins": [listed.origin]}})))
+            server.send(signal.SIGHUP)
+            server.wait_log("Reloaded server configuration", count + 1)
+            check(not by_nats(early, other.host, other.headers(), "", ""))
+            line.sendall(f"POST /pub/a HTTP/1.1\r\nHost: localhost\r\nOrigin: {listed.origin}\r\n\r\n".encode())
+            check(" 204 " in head_of(answer)[0], "an open connection keeps the old list")
+            for page, expected in ((listed, True), (other, False)):
+                for attempt in (by_nats, by_mqtt, by_http):
+                    equal((page, attempt(port, page.host, page.headers(), "", "")), (page, expected))
+                name = page.origin.removeprefix("http://")
+                equal(status(server.monitor_port(), "/varz", name, ["Accept-Language: en"]) == 200, expected)
+            equal(server.json("/varz")["websocket"]["allowed_origins"], [listed.origin])
+
+
+@case()
 def frames_and_links_of_other_sites():
     link = ("Sec-Fetch-Site: cross-site", "Sec-Fetch-Dest: document")
     with running(USERS, {"no_auth_user": "guest"}) as server:
@@ -205,11 +238,7 @@ def frames_and_links_of_other_sites():
         equal(status(port, "/", "localhost", link), 200)
         equal(status(server.monitor_port(), "/varz", "localhost", link), 200)
         equal(status(port, "/sub/jobs?queue=workers", "localhost", link), 403)  # it would take messages
-        with connected(port) as line, line.makefile("rb") as answer:
-            line.sendall(b"POST /token HTTP/1.0\r\nCookie: user=ann; pass=secret\r\n\r\n")
-            head_of(answer)
-            token = json.load(answer)["token"]
-        equal(status(port, f"/sub/jobs?token={token}", "localhost", FRAME), 200)
+        equal(status(port, f"/sub/jobs?token={new_token(port)}", "localhost", FRAME), 200)
     with running(USERS, {"websocket": {"no_auth_user": "guest", "same_origin": True}}) as server:
         equal(status(server.port("websocket clients"), "/sub/jobs", "localhost", FRAME), 403)
 
@@ -222,7 +251,7 @@ def each_request_of_a_shared_connection_is_judged():
         line.makefile("rb") as answer,
     ):
         for host, expected in (("localhost", " 204 "), ("other.example", " 401 ")):
-            fields = f"Host: {host}\r\nAccept-Encoding: br\r\nCookie: unknown=1"
+            fields = f"Host: {host}\r\nAccept-Language: en\r\nCookie: unknown=1"
             line.sendall(f"POST /pub/a HTTP/1.1\r\n{fields}\r\n\r\n".encode())
             check(expected in head_of(answer)[0], host)
 
@@ -255,12 +284,56 @@ def requests_that_a_rebound_page_cannot_make(path):
         for headers, expected in (
             ([], 200),
             (["Accept-Encoding: gzip"], 200),
-            (["Accept-Encoding: gzip, deflate", "Sec-Fetch-Site: same-origin"], 200),
-            (["Accept-Encoding: gzip, deflate"], 403),
-            (["Accept-Encoding: identity", "Range: bytes=0-", "X-Forwarded-Proto: https"], 403),
+            (["Accept-Encoding: identity"], 200),  # wget and Python
+            (["Accept-Encoding: deflate, gzip, br, zstd"], 200),  # curl --compressed
+            (["Accept-Language: en", "Sec-Fetch-Site: same-origin"], 200),
+            (["Accept-Language: en"], 403),
+            (["Accept-Language:", "Range: bytes=0-", "X-Forwarded-Proto: https"], 403),
+            (["Origin: http://nats.example"], 403),
         ):
             equal((headers, status(port, path, "nats.example", headers)), (headers, expected))
-        check(by_nats(server.port("websocket clients"), "nats.example", ["Accept-Encoding: br"], "", ""))
+        check(by_nats(server.port("websocket clients"), "nats.example", ["Accept-Language: en"], "", ""))
+
+
+@case("/", "/sub/a", "/varz")
+def each_forwarded_name_is_judged(path):
+    with running() as server:
+        port = server.monitor_port() if path == "/varz" else server.port("websocket clients")
+        for values, expected in (
+            (["other.example"], 403),
+            (["localhost, Other.Example.:8080 ,proxy.internal"], 403),
+            (["localhost", ",,other.example"], 403),
+            (["listed.example, [::1]:80,", "", "proxy.internal"], 200),
+        ):
+            headers = [f"X-Forwarded-Host: {each}" for each in values]
+            equal((values, status(port, path, "localhost", [*headers, "Accept-Language: en"])), (values, expected))
+            equal((values, status(port, path, "localhost", headers)), (values, 200))
+
+
+@case("no_authentication", "public_port")
+def a_browser_joins_a_queue_group_only_from_an_allowed_page(name):
+    with running(SERVERS[name][0], {"websocket": {"allowed_origins": ["http://app.example"]}}) as server:
+        port, agent = server.port("websocket clients"), "User-Agent: Mozilla/5.0"
+        for headers, expected in (
+            ([], 403),
+            (["Referer: http://192.0.2.6/"], 403),
+            (["Referer: http://192.0.2.5:81/"], 403),
+            (["Referer: http://other.example/http://192.0.2.5/"], 403),
+            (["Referer: nonsense"], 403),
+            (["Referer: https://blog.example/", "Sec-Fetch-Site: same-site"], 403),
+            (["Sec-Fetch-Site: cross-site"], 403),
+            (["Origin: http://other.example", "Referer: http://192.0.2.5/"], 403),
+            (["Referer: http://192.0.2.5/jobs?mail=ann@example.org"], 200),
+            (["Referer: http://app.example/"], 200),
+            (["Origin: http://app.example"], 200),
+            (["Sec-Fetch-Site: same-origin"], 200),
+        ):
+            equal((headers, status(port, "/sub/jobs?queue=workers", "192.0.2.5", [agent, *headers])), (headers, expected))
+        server.wait_log("may join a queue group only from")
+        equal(status(port, "/sub/jobs?queue=workers", "192.0.2.5", ["User-Agent: curl/8"]), 200)
+        equal(status(port, "/sub/jobs", "192.0.2.5", [agent]), 200)
+        for token, expected in ((new_token(port), 200), ("made-up", 401)):
+            equal(status(port, f"/sub/jobs?queue=workers&token={token}", "192.0.2.5", [agent]), expected)
 
 
 @case()
@@ -270,6 +343,9 @@ def tls_proves_the_name():
             port = server.port("websocket clients")
             client = WebClient(port, [f"Origin: {origin}"], client_tls(""), host="nats.example", name="page")
             equal(answers_ping(client), expected)
+        # The proxy may have got the request without TLS.
+        forwarded = ["Origin: http://other.example", "X-Forwarded-Host: other.example"]
+        check(not answers_ping(WebClient(port, forwarded, client_tls(""), host="nats.example", name="page")))
 
 
 def readers(head):

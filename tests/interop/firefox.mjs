@@ -1,7 +1,7 @@
 // A headless Firefox, driven over WebDriver BiDi. It has those methods of Chromium that module_site.mjs uses.
 import { spawn } from "node:child_process";
 import { once } from "node:events";
-import { mkdtempSync, rmSync } from "node:fs";
+import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { WebSocket } from "ws";
@@ -16,8 +16,10 @@ export class Firefox {
   #lastId = 0;
   #context;
 
-  static async start() {
+  static async start(preferences = {}) {
     const firefox = new Firefox();
+    writeFileSync(join(firefox.#profile, "user.js"),
+                  Object.entries(preferences).map((pair) => `user_pref(${pair.map((each) => JSON.stringify(each))});\n`).join(""));
     try {
       await firefox.#launch();
     } catch (error) {

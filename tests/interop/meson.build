@@ -41,9 +41,15 @@ if node.found()
       env: interop_env, depends: [pipit, libnats_jetstream], suite: ['interop', 'jetstream'],
       protocol: 'tap', timeout: 400)
   endif
-  if libnats.found() and get_option('mqtt').allowed()
+  libnats_reader = []
+  if libnats.found()
     libnats_reader = executable('libnats_reader', 'libnats_reader.c', include_directories: build_root,
       dependencies: libnats, override_options: ['c_std=gnu2x'])
+  endif
+  own_reader = executable('own_reader', 'own_reader.cc', dependencies: server, override_options: light)
+  test('interop protected mode', python, args: [files('protected_mode_test.py'), pipit, own_reader, libnats_reader],
+    env: python_env, suite: 'interop', protocol: 'tap', timeout: 300)
+  if libnats.found() and get_option('mqtt').allowed()
     test('interop hostile bytes', python, args: [files('hostile_bytes_test.py'), pipit, libnats_reader], env: python_env,
       suite: ['interop', 'jetstream'], protocol: 'tap', timeout: 300)
   endif
@@ -70,6 +76,8 @@ if node.found()
   endif
   test('interop other sites', node, args: ['--test-reporter=tap', files('other_sites.test.mjs')], env: interop_env,
     depends: pipit, suite: 'interop', protocol: 'tap', timeout: 200)
+  test('interop other sites, Firefox', node, args: ['--test-reporter=tap', files('other_sites.test.mjs'), 'firefox'],
+    env: interop_env, depends: pipit, suite: ['interop', 'deep'], protocol: 'tap', timeout: 200)
   test('interop events', node, args: ['--test-reporter=tap', files('events.test.mjs')], env: interop_env, depends: pipit,
     suite: ['interop', 'jetstream'], protocol: 'tap', timeout: 200)
   test('interop page', node, args: ['--test-reporter=tap', files('page.test.mjs')],

@@ -109,7 +109,7 @@ def varz(name: str) -> Observer:
 
 def page(server: ServerProcess) -> object:
     request = (
-        b"GET /overviewz HTTP/1.1\r\nHost: nats.example.com\r\nAccept-Encoding: identity\r\nConnection: close\r\n\r\n"
+        b"GET /overviewz HTTP/1.1\r\nHost: nats.example.com\r\nAccept-Language: en\r\nConnection: close\r\n\r\n"
     )
     with socket.create_connection(("127.0.0.1", server.monitor_port()), PATIENCE_S) as browser:
         browser.sendall(request)

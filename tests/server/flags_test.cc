@@ -70,6 +70,15 @@ TEST_CASE("each flag that says where and who") {
     CHECK(applied({name, "x"}).options.server_name == "x");
   for (const char* name : {"-m", "--http_port"})
     CHECK(applied({name, "8222"}).options.http_port == 8222);
+  const Options monitored = applied({"-m", "10.0.0.5:8222"}).options;
+  CHECK(monitored.http_host == "10.0.0.5");
+  CHECK(monitored.http_port == 8222);
+  const Options secured = applied({"-ms", "[::]:-1", "-ms", ":8223"}).options;
+  CHECK(secured.http_host == "::");
+  CHECK(secured.https_port == 8223);
+  for (const char* value : {"localhost", "localhost:", "localhost:65536", "::1"})
+    CHECK(refused({"-m", value}, Action::bad_usage) ==
+          "invalid value \"" + std::string(value) + "\" for flag -m");
   CHECK(applied({"--client_advertise", "a:1"}).options.client_advertise == "a:1");
   const Applied reactors = applied({"--reactors", "3"});
   CHECK(reactors.options.reactors == 3);

@@ -195,6 +195,7 @@ Refusal HttpConnection::route(const net::HttpHead& head) {
   keeps_alive_ =
       head.version == "HTTP/1.1" && !head.has_token("Connection", "close") && malformed.empty();
   if (!malformed.empty()) return {400, std::string(malformed)};
+  ingress_.follow_origins(reactor_.settings().options);
   const std::optional<std::string> fault = fault_of_page(head, rules_);
   if (!fault) cors_ = cors_headers(head);
   const WebsocketOptions& options = reactor_.settings().options.websocket;
@@ -214,6 +215,8 @@ Refusal HttpConnection::route(const net::HttpHead& head) {
       (!page.is_foreign && (head.field("Authorization") || head.field("Cookie")));
   if (!may_try_login(now, way_, page, has_credentials))
     return refuse_page(*this, fault_of_page_trust(page));
+  if (const std::optional<std::string> unproved = fault_of_queue_member(head, rules_, request_))
+    return refuse_page(*this, *unproved);
   Refusal refusal = body_.check(request_, now.options.max_payload);
   if (refusal.status == 0)
     refusal = login_.identify(head, rules_, request_, page, reactor_.now_ns());

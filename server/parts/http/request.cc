@@ -166,6 +166,14 @@ std::string stream_fault(const Request& request) {
   return {};
 }
 
+// A proxy may have terminated TLS.
+std::optional<std::string> fault_of_other_origin(const net::HttpHead& head, bool tls) {
+  net::WsHandshakeRules own_pages;
+  own_pages.same_origin = own_pages.proxied = true;
+  own_pages.tls = tls;
+  return net::origin_fault(head, own_pages);
+}
+
 }  // namespace
 
 size_t Request::size() const {
@@ -177,7 +185,7 @@ size_t Request::size() const {
 bool is_api_path(std::string_view path) { return route_of(path) != nullptr; }
 
 // By default, cross-origin requests are refused, because they would use the visitor's cookies and
-// network access. A proxy may have terminated TLS.
+// network access.
 std::optional<std::string> fault_of_page(const net::HttpHead& head,
                                          const net::WsHandshakeRules& rules) {
   const bool has_rules = rules.same_origin || !rules.allowed_origins.empty();
@@ -185,10 +193,30 @@ std::optional<std::string> fault_of_page(const net::HttpHead& head,
     return "a frame or link of another site";
   if (has_rules) return net::origin_fault(head, rules);
   if (!head.field("Origin")) return std::nullopt;
-  net::WsHandshakeRules own_pages;
-  own_pages.same_origin = own_pages.proxied = true;
-  own_pages.tls = rules.tls;
-  return net::origin_fault(head, own_pages);
+  return fault_of_other_origin(head, rules.tls);
+}
+
+std::optional<std::string> fault_of_queue_member(const net::HttpHead& head,
+                                                 const net::WsHandshakeRules& rules,
+                                                 const Request& request) {
+  // Only an allowed page gets a token from POST /token.
+  if (request.queue.empty() || !request.token.empty() ||
+      !head.field("User-Agent").value_or("").starts_with("Mozilla/") ||
+      !head.field("Origin").value_or("").empty() || head.field("Sec-Fetch-Site") == "same-origin")
+    return std::nullopt;
+  const std::string_view referer = head.field("Referer").value_or("");
+  const size_t scheme_end = referer.find("://");
+  if (scheme_end != std::string_view::npos) {
+    net::HttpHead with_origin = head;
+    with_origin.fields.emplace(with_origin.fields.begin(), "Origin",
+                               referer.substr(0, referer.find('/', scheme_end + 3)));
+    // The server's own pages send no Origin with GET, so they need not be listed.
+    if (!fault_of_other_origin(with_origin, rules.tls) || !fault_of_page(with_origin, rules))
+      return std::nullopt;
+  }
+  return "a browser may join a queue group only from a page of this server or of "
+         "`allowed_origins`, which its Origin or Referer must show. Otherwise add token= from "
+         "POST /token. A program may send a User-Agent that does not begin with \"Mozilla/\"";
 }
 
 Refusal refuse_origin(const Endpoint& client, const std::string& fault) {

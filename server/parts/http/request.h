@@ -56,9 +56,14 @@ bool is_api_path(std::string_view path);
 // Returns an error if the request comes from an origin that may not use the API.
 std::optional<std::string> fault_of_page(const net::HttpHead& head,
                                          const net::WsHandshakeRules& rules);
+// Returns an error if a page of another site may have sent this request to join a queue group. Frames and images have no
+// Origin. Their page cannot read the messages, but the group's workers would lose them. Call it after fault_of_page().
+std::optional<std::string> fault_of_queue_member(const net::HttpHead& head,
+                                                 const net::WsHandshakeRules& rules,
+                                                 const Request& request);
 // Logs `fault`, a result of fault_of_page(), and returns the HTTP error.
 Refusal refuse_origin(const Endpoint& client, const std::string& fault);
-// The same for an error of untrusted_page.h.
+// The same for an error that names its remedy, such as those of untrusted_page.h.
 Refusal refuse_page(const Endpoint& client, const std::string& fault);
 
 // Fills in `request`.

@@ -396,7 +396,8 @@ struct MonitorHttp::Impl {
 
 bool MonitorHttp::Impl::refuses_other_machine(uint64_t id, bool head_only) {
   const auto found = peers.find(id);
-  if (found == peers.end() || !is_monitoring_closed(broker.options, found->second->address()))
+  if (found == peers.end() ||
+      !is_monitoring_closed(broker, listener.descriptor(), found->second->address()))
     return false;
   const std::string why = protection_text(broker.options, kPageClient);
   // Scrapers do not show the body, and ask again every few seconds.

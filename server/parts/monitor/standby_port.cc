@@ -92,9 +92,9 @@ bool StandbyPort::answer_one(const Hangs& hangs) {
   std::unique_lock lock(mutex_);
   net::PeerAddress peer;
   const int socket = listener_ < 0 ? -1 : net::accept_connection(listener_, peer);
-  lock.unlock();
   if (socket < 0) return false;
-  const bool is_closed = is_monitoring_closed(broker_.options, peer);
+  const bool is_closed = is_monitoring_closed(broker_, listener_, peer);
+  lock.unlock();
   net::prepare_stream(socket);
   std::string buffer;
   size_t filled = 0;

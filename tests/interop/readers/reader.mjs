@@ -1,8 +1,8 @@
 // A back end with nats.js: see ../hostile_bytes_test.py.
-import { connect } from "@nats-io/transport-node";
+import { connect, wsconnect } from "@nats-io/transport-node";
 
-const [url, ...subjects] = process.argv.slice(2), { host, username, password } = new URL(url);
-const nats = await connect({ servers: host, user: username, pass: password, reconnect: false });
+const [url, ...subjects] = process.argv.slice(2), { protocol, host, username, password } = new URL(url);
+const nats = await (protocol === "ws:" ? wsconnect({ servers: url }) : connect({ servers: host, user: username, pass: password }));
 nats.closed().then((error) => console.log("error", error));
 for (const subject of subjects)
   nats.subscribe(subject, { callback: (error, message) => {
@@ -14,3 +14,4 @@ for (const subject of subjects)
 await nats.flush();
 console.log("ready");
 process.stdin.resume().on("end", () => process.exit());
+for await (const { type } of nats.status()) if (type === "disconnect") console.log("error disconnected");

@@ -361,8 +361,7 @@ void HubRemote::on_gone(std::string_view why, int64_t pause_ns) {
   say(false, "Leafnode connection closed: " + std::string(why) + " - Account: " + account_.name);
   if (stopped_.load()) return;
   const std::shared_ptr<const Settings> settings = broker_.settings();
-  if (!was_joined && is_far_ && !why.starts_with(proto::err::kAuthorization) && pause_ns == 0)
-    advise_timeout();
+  if (!was_joined && is_far_ && !proto::err::is_refusal(why) && pause_ns == 0) advise_timeout();
   if (why == kDuplicateLeaf)
     say(true, "Another server called " + proto::quoted(settings->tcp_info.server_name) +
                   " has joined the same account of the hub. Each needs a server_name of its own");

@@ -154,7 +154,7 @@ void OutboundLeafLink::on_loop() {
 
 void OutboundLeafLink::on_gone(std::string_view why) {
   if (is_compressed())
-    events_.on_compressed_end(!was_accepted_ && !error_.starts_with(proto::err::kAuthorization) &&
+    events_.on_compressed_end(!was_accepted_ && !proto::err::is_refusal(error_) &&
                               reactor_.now_ns() - stats_.start_ns > kLongLoginNs);
   events_.on_gone(error_.empty() ? why : std::string_view(error_), pause_ns_);
 }
