@@ -41,4 +41,13 @@ bool is_jetstream_reply(std::string_view reply) {
   return reply.starts_with("$JS.") || has_jetstream_reply_mark(reply);
 }
 
+bool is_reply_of_server(std::string_view subject) {
+  for (const std::string_view prefix :
+       {"_R_.", "_GR_.", "$GR.", "$JSC.R.", "$JS.ACK.", "$JS.FC.", "$JS.SNAPSHOT.", "$SYS._INBOX."})
+    if (subject.starts_with(prefix)) return true;
+  // "M" and "S" could also be domains.
+  return (subject.starts_with("$JS.M.") || subject.starts_with("$JS.S.")) &&
+         !is_jetstream_api_subject(subject);
+}
+
 }  // namespace pipit::proto

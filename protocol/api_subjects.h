@@ -30,6 +30,9 @@ bool has_jetstream_reply_mark(std::string_view subject);
 // True for a reply subject that JetStream has made: of a delivery, a flow control request or a chunk.
 bool is_jetstream_reply(std::string_view reply);
 
+// True for a subject on which a server itself awaits replies, acknowledgements, or the deliveries for a mirror or source.
+bool is_reply_of_server(std::string_view subject);
+
 // The leaf node protocol does not say whether a server has sent a message for a client. As in nats-server, a message counts
 // as a request only if it is addressed to an API or answers JetStream, or has a reply subject that JetStream has not made.
 inline bool may_be_for_client(const Message& by_link) {

@@ -29,6 +29,13 @@ std::string bare_name(std::string_view name) {
   return lowered(name);
 }
 
+// Removes the first pattern from the list of a BoundedUser, and returns it.
+std::string_view take_pattern(std::string_view& list) {
+  const std::string_view pattern = list.substr(1, list.find(' ', 1) - 1);
+  list.remove_prefix(pattern.size() + 1);
+  return pattern;
+}
+
 }  // namespace
 
 std::string percent_decoded(std::string_view text) {
@@ -86,6 +93,16 @@ bool may_name_sender(std::string_view block) {
   return false;
 }
 
+bool may_affect_other_subjects(std::string_view block) {
+  // The last one finds MQTT's user properties, whose names are encoded.
+  constexpr std::string_view kWords[] = {"-dest",   "-target", "-response", "-stalled",
+                                         "-source", "-rollup", "-user"};
+  for (size_t at = block.find('-'); at != std::string_view::npos; at = block.find('-', at + 1))
+    for (const std::string_view word : kWords)
+      if (equals_in_any_case(block.substr(at, word.size()), word)) return true;
+  return false;
+}
+
 bool exceeds_without_sender(std::string_view headers, uint64_t size, uint64_t limit) {
   size_t added = 0;
   for (const std::string_view name : {kSenderHeader, kPermitHeader, kSchedulePermitHeader})
@@ -123,17 +140,30 @@ bool BoundedUser::may_send_to(std::string_view subject) const {
       std::string(kAnyInbox).append(subject.substr(std::min(subject.find('.'), subject.size())));
   bool is_allowed = false;
   for (std::string_view rest = reply; !rest.empty();) {
-    const std::string_view pattern = rest.substr(1, rest.find(' ', 1) - 1);
-    rest.remove_prefix(pattern.size() + 1);
-    if (!is_valid_subject(pattern)) continue;
+    const std::string_view pattern = take_pattern(rest);
+    if (!is_valid_subject(pattern) || pattern.starts_with(kAllowedRead) ||
+        pattern.starts_with(kDeniedRead))
+      continue;
     if (pattern.starts_with(kDeniedReply)) {
       if (collide(pattern.substr(kDeniedReply.size()), subject)) return false;
     } else if (pattern.starts_with(kAnyInbox)) {
-      is_allowed |= subject.starts_with(kInboxStart) && is_subset(inbox, pattern);
+      is_allowed |= is_inbox(subject) && is_subset(inbox, pattern);
     } else {
       is_allowed |= is_subset(
           pattern.starts_with(kAnyUnreserved) ? std::string_view(unreserved) : subject, pattern);
     }
+  }
+  return is_allowed;
+}
+
+bool BoundedUser::may_read(std::string_view subject) const {
+  bool is_allowed = false;
+  for (std::string_view rest = reply; !rest.empty();) {
+    const std::string_view pattern = take_pattern(rest);
+    if (pattern.starts_with(kDeniedRead) && collide(pattern.substr(kDeniedRead.size()), subject))
+      return false;
+    is_allowed |= pattern.starts_with(kAllowedRead) &&
+                  is_subset(subject, pattern.substr(kAllowedRead.size()));
   }
   return is_allowed;
 }

@@ -48,6 +48,8 @@ std::string percent_decoded(std::string_view text);
 
 // Returns false only if `block` has neither sender header. It is much faster than LenientHeaders.
 bool may_name_sender(std::string_view block);
+// The same for the headers that affect another subject: kDestinationHeaders, Nats-Schedule-Source and Nats-Rollup.
+bool may_affect_other_subjects(std::string_view block);
 
 // Limits for the size of a message do not count Pipit-User and Pipit-Permit, up to this many bytes together.
 inline constexpr size_t kMaxSenderBytes = 1024;
@@ -72,6 +74,8 @@ struct BoundedUser {
                                      const std::vector<std::string>& reply);
   // True if the `reply` list covers every subject that `subject` matches.
   bool may_send_to(std::string_view subject) const;
+  // The same for its `subscribe` rules, which only the header of a request for a stream's configuration contains.
+  bool may_read(std::string_view subject) const;
 };
 
 }  // namespace pipit::proto

@@ -500,4 +500,13 @@ std::string with_wildcards(std::string_view destination, std::vector<size_t>* or
   return out;
 }
 
+std::string pattern_of_results(std::string_view destination) {
+  if (destination.empty()) return ">";
+  std::string pattern = with_wildcards(destination);
+  // Other functions may produce several tokens.
+  if (const size_t call = pattern.find("{{"); call != std::string::npos)
+    pattern.replace(pattern.rfind('.', call) + 1, std::string::npos, ">");
+  return pattern;
+}
+
 }  // namespace pipit::proto

@@ -90,5 +90,7 @@ std::string check_mapping(std::string_view source, std::string_view destination)
 std::string with_placeholders(std::string_view pattern);
 // "a.$2.{{wildcard(1)}}" -> "a.*.*". `order`, if given: which wildcard each of them stood for.
 std::string with_wildcards(std::string_view destination, std::vector<size_t>* order = nullptr);
+// "a.$1.{{split(2,-)}}.b" -> "a.*.>": a pattern that matches all that `destination` can become. An empty one keeps any subject.
+std::string pattern_of_results(std::string_view destination);
 
 }  // namespace pipit::proto

@@ -4,6 +4,7 @@
 #include <cstdint>
 #include <string>
 #include <utility>
+#include <vector>
 
 #include "jetstream/config/job_keys.h"
 #include "protocol/go_duration.h"
@@ -11,6 +12,7 @@
 #include "protocol/quote.h"
 #include "protocol/sender_headers.h"
 #include "protocol/subject_bytes.h"
+#include "protocol/subject_transform.h"
 
 namespace pipit::js {
 namespace {
@@ -73,8 +75,14 @@ void keep_permit(std::string_view headers, std::string_view server_id, ConsumerC
   config.metadata.emplace(kPermitKey, permit->text());
 }
 
-// Another server would deliver to these subjects, and this one would send requests there.
-bool names_subjects(const StreamSource& source) { return source.external || source.consumer; }
+// True if the stream `name` is a bucket or an object store, and `subject` is one of its own.
+bool is_of_bucket(std::string_view name, std::string_view subject) {
+  for (const auto& [kind, prefix] : {std::pair<std::string_view, std::string>("KV_", "$KV."),
+                                     std::pair<std::string_view, std::string>("OBJ_", "$O.")})
+    if (name.starts_with(kind))
+      return subject.starts_with(prefix + std::string(name.substr(kind.size())) + ".");
+  return false;
+}
 
 }  // namespace
 
@@ -132,16 +140,25 @@ std::optional<ApiError> check_destination(std::string_view headers, std::string_
 }
 
 std::optional<ApiError> check_destinations(std::string_view headers, const StreamConfig& config) {
-  if (!proto::BoundedUser::of(headers)) return std::nullopt;
-  if ((config.mirror && names_subjects(*config.mirror)) ||
-      std::ranges::any_of(config.sources, names_subjects))
-    return not_permitted("this user may not set `external` or `consumer` in a mirror or source");
+  const std::optional<proto::BoundedUser> user = proto::BoundedUser::of(headers);
+  if (!user) return std::nullopt;
+  if (config.mirror || !config.sources.empty())
+    return not_permitted("a stream of this user may not have a mirror or sources");
+  // Its consumers would deliver messages under subjects that the user has made up.
+  if (config.subject_transform)
+    return not_permitted("a stream of this user may not have a subject_transform");
+  // A stream without subjects gets its name as one.
+  for (const std::string& subject :
+       config.subjects.empty() ? std::vector{config.name} : config.subjects)
+    if (!is_of_bucket(config.name, subject) && !user->may_read(subject))
+      return not_permitted("a stream of this user may not store " + proto::quoted(subject) +
+                           ": allow the user to subscribe to it");
   if (config.metadata.contains(kDeadLettersKey))
     return not_permitted("this user may not set pipit.dead_letters_of");
   if (config.metadata.contains(kMqttDeliverKey))
     return not_permitted("this user may not set pipit.mqtt_deliver");
-  if (config.republish) return check_destination(headers, config.republish->destination);
-  return std::nullopt;
+  if (!config.republish) return std::nullopt;
+  return check_destination(headers, proto::pattern_of_results(config.republish->destination));
 }
 
 std::optional<ApiError> check_restore(std::string_view headers) {

@@ -23,7 +23,8 @@ std::optional<ApiError> bound_consumer(std::string_view headers, std::string_vie
                                        const StreamSetup& stream, ConsumerConfig& config);
 std::optional<ApiError> check_owner(std::string_view headers, const ConsumerSetup& consumer);
 std::optional<ApiError> check_destination(std::string_view headers, std::string_view subject);
-// Checks where a stream republishes, where its mirror and sources are delivered, and that it receives no dead letters.
+// Checks where a stream republishes, and that it stores only what the user may read: no other subjects, no messages of other
+// streams, and no dead letters.
 std::optional<ApiError> check_destinations(std::string_view headers, const StreamConfig& config);
 // A backup can contain arbitrary consumers, and messages that claim any sender.
 std::optional<ApiError> check_restore(std::string_view headers);

@@ -32,6 +32,10 @@ class Access {
     return verdicts.allowed(*rights_, subject) ||
            (!requests_.empty() && requests_.take(subject, now_ns));
   }
+  // True if `allow_responses` still permits a reply to `subject`. Counts nothing.
+  bool may_answer(std::string_view subject, int64_t now_ns) const {
+    return !requests_.empty() && requests_.has(subject, now_ns);
+  }
   // Records the delivery of a request with the reply subject `reply`.
   void delivered(std::string_view reply, PermissionCache& verdicts, int64_t now_ns) {
     if (rights_->max_responses() != 0 && !verdicts.allowed(*rights_, reply))

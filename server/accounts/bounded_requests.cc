@@ -5,6 +5,7 @@
 #include <initializer_list>
 #include <optional>
 #include <utility>
+#include <vector>
 
 #include "pipit/result.h"
 #include "protocol/rfc3339.h"
@@ -65,11 +66,22 @@ std::string requester_of(std::string_view subject, std::string_view permitted,
           ? !starts_with_any(without_tokens(endpoint, 1), {"MSG.NEXT.", "INFO.", "NAMES.", "LIST."})
           : starts_with_any(endpoint, {"STREAM.CREATE.", "STREAM.UPDATE.", "STREAM.RESTORE.",
                                        "STREAM.SNAPSHOT.", "PIPIT."});
-  if (needs_limits)
-    return proto::BoundedUser::header_value_of(identity, rights.max_consumers(), rights.reply());
+  if (needs_limits) {
+    std::vector<std::string> rules = rights.reply();
+    if (starts_with_any(endpoint, {"STREAM.CREATE.", "STREAM.UPDATE."}))
+      rights.add_read_rules(rules);
+    return proto::BoundedUser::header_value_of(identity, rights.max_consumers(), rules);
+  }
   const std::string_view tail = used_consumer_in(subject, endpoint);
   if (tail.empty() || is_granted_by_name(permitted, tail, rights)) return {};
   return proto::BoundedUser::header_value_of(identity, 0, {});
+}
+
+bool may_name_destinations(std::string_view subject) {
+  return subject.starts_with("$JS.") &&
+         starts_with_any(api_endpoint_of(subject),
+                         {"CONSUMER.CREATE.", "CONSUMER.DURABLE.CREATE.", "STREAM.CREATE.",
+                          "STREAM.UPDATE.", "STREAM.RESTORE.", "STREAM.SNAPSHOT."});
 }
 
 bool needs_permit(std::string_view subject) {

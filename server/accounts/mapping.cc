@@ -105,11 +105,25 @@ Mappings::Mappings(const std::vector<SubjectMapping>& mappings, std::string_view
   }
 }
 
-bool Mappings::apply(std::string_view subject, std::string& out, Random& random) const {
+const Mappings::Mapping* Mappings::find(std::string_view subject) const {
   const auto found = std::ranges::find_if(mappings_, [subject](const Mapping& mapping) {
     return mapping.from == subject || proto::matches(mapping.from, subject);
   });
-  if (found == mappings_.end()) return false;
+  return found == mappings_.end() ? nullptr : &*found;
+}
+
+std::vector<std::string> Mappings::targets_of(std::string_view subject) const {
+  std::vector<std::string> subjects;
+  uint64_t state = 0;
+  if (const Mapping* const found = find(subject))
+    for (const Target& target : found->targets)
+      target.transform.apply_to_pattern(subject, subjects.emplace_back(), state);
+  return subjects;
+}
+
+bool Mappings::apply(std::string_view subject, std::string& out, Random& random) const {
+  const Mapping* const found = find(subject);
+  if (found == nullptr) return false;
   out.clear();
   const bool certain = found->targets.size() == 1 && found->targets[0].below == 100;
   const uint64_t pick = certain ? 0 : random.below(100);

@@ -24,6 +24,8 @@ class Mappings {
   // Returns whether `subject` is mapped. `out` gets a destination chosen by weight; if it is empty,
   // the message is dropped.
   bool apply(std::string_view subject, std::string& out, Random& random) const;
+  // Returns each other subject that apply() may choose for `subject`, with one value for {{random()}}.
+  std::vector<std::string> targets_of(std::string_view subject) const;
   // Calls `visit` with the pattern of each mapping.
   template <class Visit>
   void for_each_pattern(Visit&& visit) const {
@@ -40,6 +42,8 @@ class Mappings {
     std::vector<Target> targets;
     uint32_t kept_below;  // the same for messages that keep their subject
   };
+  const Mapping* find(std::string_view subject) const;
+
   std::vector<Mapping> mappings_;
 };
 

@@ -48,11 +48,41 @@ bool collides_with_copies(std::string_view pattern, std::string_view subject) {
   });
 }
 
-// True if `rule` names no queue, and can match a subject that begins with "_INBOX".
+// True if `rule` names no queue, and can match an inbox.
 bool may_match_inboxes(std::string_view rule) {
   const std::string_view first = rule.substr(0, rule.find('.'));
   return split_rule(rule).second.empty() &&
-         (first == "*" || first == ">" || first.starts_with(proto::kInboxStart));
+         (first == "*" || first == ">" || proto::is_inbox(first));
+}
+
+using SharedInboxes = SubjectRules::SharedInboxes;
+
+SharedInboxes shared_inboxes_of(PermissionSet::Holder holder) {
+  using enum PermissionSet::Holder;
+  if (holder == link) return SharedInboxes::none;
+  return holder == anybody ? SharedInboxes::all : SharedInboxes::usual;
+}
+
+// How many literal tokens a subscription must begin with for `rule` to grant it. 0: the rule is not shared.
+uint32_t literal_tokens_for(std::string_view rule, SharedInboxes shared) {
+  const std::string_view prefix = proto::literal_prefix(rule);
+  if (shared == SharedInboxes::none || !proto::is_inbox(rule) || prefix == rule) return 0;
+  const bool is_usual = proto::is_usual_inbox(rule) &&
+                        rule.find_first_not_of(".*>", proto::kInboxStart.size()) == rule.npos &&
+                        prefix.size() == proto::kInboxStart.size() + 1;
+  if (shared == SharedInboxes::usual && !is_usual) return 0;
+  return static_cast<uint32_t>(std::ranges::count(prefix, '.')) + 1;
+}
+
+// All internal clients of the server have the same second token, so it does not count as the name of an inbox.
+bool names_inbox(std::string_view subscription, uint32_t literal_tokens) {
+  if (subscription.starts_with(proto::kLocalInboxes)) return false;
+  for (; literal_tokens > 0; --literal_tokens) {
+    const std::string_view token = subscription.substr(0, subscription.find('.'));
+    if (token == "*" || token == ">") return false;
+    subscription.remove_prefix(std::min(token.size() + 1, subscription.size()));
+  }
+  return true;
 }
 
 uint64_t random_number() {
@@ -70,14 +100,22 @@ bool is_valid_rule(std::string_view pattern, bool with_queue) {
          proto::is_valid_subject(queue);
 }
 
-SubjectRules::SubjectRules(const std::vector<std::string>& patterns, bool as_mqtt)
+bool restricts_publish(const Permissions& permissions) {
+  const SubjectPermissions& publish = permissions.publish;
+  const bool allows_all = publish.allow.empty() ? permissions.max_responses == 0
+                                                : std::ranges::count(publish.allow, ">") > 0;
+  return !allows_all || !publish.deny.empty();
+}
+
+SubjectRules::SubjectRules(const std::vector<std::string>& patterns, bool as_mqtt,
+                           SharedInboxes shared)
     : nodes_(1), as_mqtt_(as_mqtt) {
   // In sorted order, each new child is appended, so no other child has to move.
   std::vector<std::string_view> sorted(patterns.begin(), patterns.end());
   std::ranges::sort(sorted);
   for (const std::string_view pattern : sorted) {
     PIPIT_ASSERT(is_valid_rule(pattern, true));
-    insert(pattern);
+    insert(pattern, shared);
   }
   release_spare_capacity(nodes_);
   for (Node& node : nodes_) release_spare_capacity(node.children);
@@ -95,7 +133,7 @@ size_t SubjectRules::bytes() const {
   return sum;
 }
 
-void SubjectRules::insert(std::string_view pattern) {
+void SubjectRules::insert(std::string_view pattern, SharedInboxes shared) {
   const auto [subject, queue] = split_rule(pattern);
   uint32_t at = 0;
   std::string_view rest = subject;
@@ -109,6 +147,7 @@ void SubjectRules::insert(std::string_view pattern) {
     if (!tail) at = child(at, token);
   }
   End& end = tail ? nodes_[at].rest : nodes_[at].here;
+  end.literal_tokens = literal_tokens_for(subject, shared);
   if (queue.empty())
     end.plain = true;
   else if (end.queues == nullptr)
@@ -169,11 +208,14 @@ bool SubjectRules::find(std::string_view subject, bool loose) const {
   return walk(0, subject, loose, [](const End& end) { return end.plain; });
 }
 
-SubjectRules::Found SubjectRules::find(std::string_view subject, std::string_view queue,
-                                       bool loose) const {
+SubjectRules::Found SubjectRules::find(std::string_view subject, std::string_view queue, bool loose,
+                                       std::string_view subscription) const {
   Found found;
   if (has_empty_token(subject)) return found;
   walk(0, subject, loose, [&](const End& end) {
+    if (end.literal_tokens != 0 &&
+        !names_inbox(subscription.empty() ? subject : subscription, end.literal_tokens))
+      return false;
     found.plain |= end.plain;
     if (end.queues == nullptr) return false;
     found.queued = true;
@@ -212,13 +254,16 @@ PermissionSet::PermissionSet(const Permissions& permissions, bool filters, Holde
     : number_(random_number()),
       publish_allow_(permissions.publish.allow, filters),
       publish_deny_(permissions.publish.deny),
-      subscribe_allow_(permissions.subscribe.allow, filters),
+      subscribe_allow_(permissions.subscribe.allow, filters, shared_inboxes_of(holder)),
       subscribe_deny_(permissions.subscribe.deny),
       max_responses_(permissions.max_responses),
       responses_expire_ns_(permissions.responses_expire_ns),
       max_consumers_(permissions.max_consumers),
+      holder_(holder),
       filters_(filters),
-      denies_copies_(holder == Holder::client) {
+      is_confined_(permissions.reply.empty() && restricts_publish(permissions)),
+      restricts_subscribe_(!subscribe_deny_.empty() ||
+                           (!subscribe_allow_.empty() && !subscribe_allow_.find(">", false))) {
   if (!permissions.reply.empty()) replies_ = std::make_unique<SubjectRules>(permissions.reply);
   replies_to_inboxes_ = permissions.reply.size() == 1 && permissions.reply[0] == kReadableInboxes;
   for (const std::string& pattern : permissions.reply)
@@ -256,11 +301,15 @@ Permissions PermissionSet::permissions() const {
 }
 
 std::string_view PermissionSet::original_of(std::string_view subject) const {
-  return subject.starts_with('$') && denies_copies_ ? proto::mqtt::subject_in_copy(subject)
-                                                    : std::string_view();
+  return subject.starts_with('$') && holder_ != Holder::link ? proto::mqtt::subject_in_copy(subject)
+                                                             : std::string_view();
 }
 
 bool PermissionSet::may_publish(std::string_view subject) const {
+  // JetStream reads a wildcard in a request's subject as a filter.
+  if (subject.starts_with("$JS.") && !subject.starts_with("$JS.ACK.") &&
+      proto::has_wildcard(subject) && proto::is_valid_subject(subject))
+    return may_publish_all(subject);
   const bool allowed =
       publish_allow_.empty() ? max_responses_ == 0 : publish_allow_.find(subject, true);
   if (!allowed || publish_deny_.find(subject, true)) return false;
@@ -274,7 +323,7 @@ bool PermissionSet::may_publish(std::string_view subject) const {
   if (allowed.empty()) allowed.emplace_back(">");
   for (const std::string& rule : allowed) {
     if (!may_match_inboxes(rule)) continue;
-    if (rule.starts_with(proto::kInboxStart)) {
+    if (proto::is_inbox(rule)) {
       rules.push_back(rule);
       continue;
     }
@@ -287,10 +336,34 @@ bool PermissionSet::may_publish(std::string_view subject) const {
   return rules;
 }
 
+// A stream stores the messages of all clients, so no shared rule allows its subjects.
+[[gnu::cold]] void PermissionSet::add_read_rules(std::vector<std::string>& rules) const {
+  const auto add = [&rules](std::string_view mark, std::string_view rule) {
+    rules.emplace_back(mark).append(rule);
+  };
+  if (subscribe_allow_.empty()) add(proto::kAllowedRead, ">");
+  for (const std::string& rule : subscribe_allow_.patterns())
+    if (split_rule(rule).second.empty() && subscribe_allow_.find(rule, {}, false).plain)
+      add(proto::kAllowedRead, rule);
+  for (const std::string& rule : subscribe_denied_) add(proto::kDeniedRead, rule);
+  if (hides_mqtt_state()) add(proto::kDeniedRead, "$MQTT.>");
+}
+
+[[gnu::cold]] bool PermissionSet::may_reply_to_all(std::string_view pattern) const {
+  return (proto::is_inbox(pattern) && may_read(pattern) && !overlaps_deny(pattern, {})) ||
+         may_publish_all(pattern);
+}
+
+[[gnu::cold]] bool PermissionSet::may_publish_all(std::string_view pattern) const {
+  return (publish_allow_.empty() ? max_responses_ == 0 : publish_allow_.find(pattern, false)) &&
+         !collides(publish_deny_.patterns(), pattern);
+}
+
 bool PermissionSet::may_reply_to(std::string_view subject) const {
-  if (replies_to_inboxes_)
-    return subject.starts_with(proto::kInboxStart) && !has_empty_token(subject) &&
-           may_read(subject);
+  if (replies_ == nullptr && !is_confined_) return true;
+  if (is_confined_ || replies_to_inboxes_)
+    return (proto::is_inbox(subject) && !has_empty_token(subject) && may_read(subject)) ||
+           (is_confined_ && may_publish(subject));
   if (replies_->find(subject, true)) return true;
   const std::string_view rest = proto::after_unreserved(subject);
   return !rest.empty() && replies_->find(std::string(proto::kAnyUnreserved).append(rest), true);
@@ -302,14 +375,21 @@ bool PermissionSet::may_subscribe(std::string_view subject, std::string_view que
     const SubjectRules::Found found = subscribe_allow_.find(subject, queue, false);
     if (!(found.queued && !queue.empty() ? found.queue : found.plain)) return false;
   }
-  return !denied(subject, queue);
+  return !denied(subject, queue, false);
 }
 
 bool PermissionSet::may_receive(std::string_view subject, std::string_view queue) const {
   if (filters_ && queue.empty() && !subscribe_allow_.empty() &&
       !subscribe_allow_.find(subject, true))
     return false;
-  return !denied(subject, queue) && !is_hidden_by_mqtt(subject, queue);
+  return !denied(subject, queue, true) && !is_hidden_by_mqtt(subject, queue);
+}
+
+bool PermissionSet::hides_inbox(std::string_view subject, std::string_view subscription,
+                                std::string_view queue) const {
+  if (!proto::is_inbox(subject)) return false;
+  const SubjectRules::Found found = subscribe_allow_.find(subject, queue, true, subscription);
+  return !found.plain && !found.queue && subscribe_allow_.find(subject, true);
 }
 
 // Subjects without an original hold sessions, messages with QoS 2, and the queued messages of shared subscriptions.
@@ -329,10 +409,10 @@ std::vector<std::string> PermissionSet::readable() const {
   return patterns;
 }
 
-bool PermissionSet::denied(std::string_view subject, std::string_view queue) const {
+bool PermissionSet::denied(std::string_view subject, std::string_view queue, bool loose) const {
   if (subscribe_deny_.empty()) return false;
   const auto has_rule = [&](std::string_view name) {
-    const SubjectRules::Found found = subscribe_deny_.find(name, queue, true);
+    const SubjectRules::Found found = subscribe_deny_.find(name, queue, loose);
     return found.plain || (!queue.empty() && found.queue);
   };
   const std::string_view original = original_of(subject);
@@ -341,13 +421,17 @@ bool PermissionSet::denied(std::string_view subject, std::string_view queue) con
 
 bool PermissionSet::overlaps_deny(std::string_view subject, std::string_view queue) const {
   if ((filters_ && queue.empty()) || is_hidden_by_mqtt(subject, queue)) return true;
+  return (!queue.empty() || proto::has_wildcard(subject)) && collides(subscribe_denied_, subject);
+}
+
+bool PermissionSet::collides(const std::vector<std::string>& rules,
+                             std::string_view pattern) const {
   const bool may_match_copies =
-      denies_copies_ && (subject.starts_with('$') || subject.starts_with('*'));
-  return (!queue.empty() || proto::has_wildcard(subject)) &&
-         std::ranges::any_of(subscribe_denied_, [&](const std::string& pattern) {
-           return proto::collide(pattern, subject) ||
-                  (may_match_copies && collides_with_copies(pattern, subject));
-         });
+      holder_ != Holder::link && (pattern.starts_with('$') || pattern.starts_with('*'));
+  return std::ranges::any_of(rules, [&](const std::string& rule) {
+    return proto::collide(rule, pattern) ||
+           (may_match_copies && collides_with_copies(rule, pattern));
+  });
 }
 
 std::string fault_of(const Permissions& permissions) {

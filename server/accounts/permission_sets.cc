@@ -25,15 +25,17 @@ std::string key_of(const Permissions& permissions) {
 }  // namespace
 
 std::shared_ptr<const PermissionSet> PermissionSets::get(const Permissions& permissions,
-                                                         bool filters) {
+                                                         bool filters,
+                                                         PermissionSet::Holder holder) {
   if (permissions == Permissions()) return nullptr;
-  const std::string key = key_of(permissions) + (filters ? "f" : "");
+  const std::string key = key_of(permissions) + (filters ? "f" : "") +
+                          (holder == PermissionSet::Holder::anybody ? "a" : "");
   const std::lock_guard lock(mutex_);
   std::weak_ptr<const PermissionSet>& known = sets_[key];
   std::shared_ptr<const PermissionSet> set = known.lock();
   if (set == nullptr) {
     constexpr size_t kEntryBytes = 112;
-    const auto made = std::make_shared<PermissionSet>(permissions, filters);
+    const auto made = std::make_shared<PermissionSet>(permissions, filters, holder);
     if (keeper_ != nullptr) made->charge_to(keeper_, kEntryBytes + string_bytes(key.size()));
     known = set = made;
   }
@@ -48,8 +50,8 @@ std::shared_ptr<const PermissionSet> PermissionSets::for_client(
     std::shared_ptr<const PermissionSet> rights, const ClientNames* names, bool filters) {
   if (rights == nullptr) return rights;
   if (names != nullptr && rights->has_templates())
-    return get(expand_names(rights->permissions(), *names), filters);
-  return filters ? get(rights->permissions(), true) : rights;
+    return get(expand_names(rights->permissions(), *names), filters, rights->holder());
+  return filters ? get(rights->permissions(), true, rights->holder()) : rights;
 }
 
 }  // namespace pipit

@@ -20,7 +20,9 @@ class PermissionSets {
       : keeper_(std::move(keeper)) {}
 
   // [any thread] Null for permissions that limit nothing. PermissionSet says which ones are valid.
-  std::shared_ptr<const PermissionSet> get(const Permissions& permissions, bool filters = false);
+  std::shared_ptr<const PermissionSet> get(
+      const Permissions& permissions, bool filters = false,
+      PermissionSet::Holder holder = PermissionSet::Holder::client);
   // [any thread] Specializes `rights` for one client. With `names`, it expands their templates;
   // pass null for permissions that do not come from the configuration. `filters`: see
   // PermissionSet.

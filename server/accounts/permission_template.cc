@@ -122,8 +122,7 @@ bool becomes_reserved(std::string_view rule, std::string_view filled) {
   if (token == "*" || token == ">") return true;  // a tag of a JWT may be a wildcard
   if (token.starts_with('$')) return given.size() <= 1;
   // Clients also have inboxes such as "_INBOX_ann". The other two carry replies between accounts and servers.
-  return (token.starts_with("_INBOX") && !given.starts_with("_INBOX")) || token == "_R_" ||
-         token == "_GR_";
+  return (proto::is_inbox(token) && !proto::is_inbox(given)) || token == "_R_" || token == "_GR_";
 }
 
 // Slash and '%' are escape characters in tokens, so they would let one name imitate another.

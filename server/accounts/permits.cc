@@ -61,9 +61,11 @@ std::string Permits::issue(Client client, std::string_view subject,
 
 bool Permits::allows(const PermissionSet& rights, const proto::Permit& permit,
                      std::string_view source) {
+  const bool is_of_consumer = permit.subject.starts_with("$JS.");
   return rights.may_publish(permit.subject) &&
-         (permit.destination.empty() || !rights.bounds_replies() ||
-          rights.may_reply_to(permit.destination)) &&
+         (permit.destination.empty() ||
+          (is_of_consumer ? rights.may_reply_to(permit.destination)
+                          : rights.may_schedule_for(permit.destination))) &&
          (source.empty() || rights.may_read(source));
 }
 

@@ -1,17 +1,12 @@
 #include "server/accounts/visitors.h"
 
-#include <algorithm>
-
 #include "server/accounts/permission_set.h"
 #include "server/accounts/users.h"
 
 namespace pipit {
 
 bool is_visitor_login(OptionalBool setting, const Permissions& permissions) {
-  const SubjectPermissions& publish = permissions.publish;
-  const bool allows_all = publish.allow.empty() ? permissions.max_responses == 0
-                                                : std::ranges::count(publish.allow, ">") > 0;
-  return setting.value_or(!allows_all || !publish.deny.empty());
+  return setting.value_or(restricts_publish(permissions));
 }
 
 void add_visitor_replies(Permissions& permissions) {

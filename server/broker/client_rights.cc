@@ -23,8 +23,10 @@ void ClientRights::set(std::shared_ptr<const PermissionSet> permissions) {
 }
 
 bool ClientRights::is_hidden(std::string_view subject, const SubscriptionRecord& sub) const {
+  const PermissionSet& rights = access_->rights();
   return (filter_ == Filter::all || subject.starts_with(kMqttSubjects)) &&
-         !access_->rights().may_receive(subject, sub.queue());
+         (!rights.may_receive(subject, sub.queue()) ||
+          rights.hides_inbox(subject, sub.subject(), sub.queue()));
 }
 
 // Permissions apply to the subject that the message has after its domain is resolved.
@@ -35,8 +37,18 @@ bool ClientRights::check_publish(std::string_view subject, Reactor& reactor) {
   return access_->may_publish(subject, reactor.verdicts(), reactor.now_ns());
 }
 
+bool ClientRights::would_allow(std::string_view subject, Reactor& reactor) const {
+  const DomainPrefix& domain = reactor.delivery().domain();
+  if (domain.covers(subject)) return has_lasting_right(domain.resolved(subject), reactor);
+  return has_lasting_right(subject, reactor) || may_answer(subject, reactor);
+}
+
 bool ClientRights::has_lasting_right(std::string_view subject, Reactor& reactor) const {
   return access_ == nullptr || reactor.verdicts().allowed(access_->rights(), subject);
+}
+
+bool ClientRights::may_answer(std::string_view subject, const Reactor& reactor) const {
+  return access_ != nullptr && access_->may_answer(subject, reactor.now_ns());
 }
 
 void ClientRights::add_request(std::string_view reply, Reactor& reactor) {

@@ -27,8 +27,12 @@ class ClientRights {
   bool may_publish(std::string_view subject, Reactor& reactor) {
     return access_ == nullptr || check_publish(subject, reactor);
   }
+  // What may_publish() would return. Counts nothing.
+  bool would_allow(std::string_view subject, Reactor& reactor) const;
   // True if the permissions allow this publish without `allow_responses`.
   bool has_lasting_right(std::string_view subject, Reactor& reactor) const;
+  // True if `allow_responses` permits a reply to `subject` now. Counts nothing.
+  bool may_answer(std::string_view subject, const Reactor& reactor) const;
   // A message with this reply subject was delivered, so `allow_responses` may permit an answer. `reply` may be empty.
   void expect_answer(std::string_view reply, Reactor& reactor) {
     if (access_ != nullptr && !reply.empty()) add_request(reply, reactor);

@@ -121,6 +121,8 @@ class Delivery {
   // until the next call.
   const Named* map(const Mappings& mappings, const proto::Message& message,
                    const net::SlabRef& slab);
+  // True for the reply subject that an import of this server has given to a request.
+  bool is_own_reply(std::string_view subject) const { return answers_of(subject) != nullptr; }
   // Changes the message that map() has just returned.
   void set_skips_of_mapped(proto::Skips skips) { mapped_.message.skips = skips; }
   // A copy of `message` with these headers. A large payload stays in `slab`.

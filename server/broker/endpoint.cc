@@ -5,6 +5,7 @@
 #include "protocol/quote.h"
 #include "protocol/subject_bytes.h"
 #include "server/address/host_port.h"
+#include "server/broker/api_destinations.h"
 #include "server/broker/broker.h"
 #include "server/broker/front_subjects.h"
 #include "server/broker/link_id.h"
@@ -157,6 +158,25 @@ void Endpoint::count_violation(std::string_view subject) {
   reactor_.counters().forbidden.add(subject, account_->name, reactor_.now_ns());
 }
 
+// A refusal uses up no reply of `allow_responses`, and names a forbidden subject before a forbidden destination.
+Endpoint::Refusal Endpoint::check_rights(const proto::Message& message) {
+  if (sender_rules_.is_confined && (!message.reply.empty() || message.header_size > 0)) {
+    const std::string_view forbidden = sender().forbidden_destination(message);
+    if (!forbidden.empty() && rights_.would_allow(message.subject, reactor_)) {
+      count_violation(forbidden);
+      return Refusal::name;
+    }
+  }
+  if (!rights_.may_publish(message.subject, reactor_)) {
+    count_violation(message.subject);
+    return Refusal::no_right;
+  }
+  return sender_rules_.is_confined && message.subject.starts_with('$') &&
+                 refuse_api_destination(*this, message)
+             ? Refusal::reported
+             : Refusal::none;
+}
+
 bool Endpoint::serve_request(const proto::Message& message) {
   const ServedSubject served = ServedSubject::of_request(message.subject);
   if (!served) {
@@ -191,9 +211,10 @@ bool Endpoint::refuse_as_sender(const proto::Message& message) {
     return true;
   }
   if (sender_rules_.any == 0) return false;
-  if (!message.reply.empty() && !from.may_reply_to(message.reply)) {
-    count_violation(message.reply);
-    refuse_publish(message, false);
+  if (!message.reply.empty() && !from.may_reply_as_visitor(message.reply)) {
+    const bool by_rights = !rights_.would_allow(message.subject, reactor_);
+    count_violation(by_rights ? message.subject : message.reply);
+    refuse_publish(message, by_rights);
     return true;
   }
   const std::string_view header = from.forbidden_header(message);
@@ -233,12 +254,13 @@ bool Endpoint::publish_inspected(const proto::Message& given, const net::SlabRef
   const proto::Message& named = held.message;
   const bool is_traced = tracing.action == Action::trace;
   const Refusal refusal = check_subjects(named, by_wire || is_traced);
+  if (refusal == Refusal::reported) return true;
   MessageTrace::Ref trace;
   if (is_traced) {
     const std::string error = refusal == Refusal::none ? ""
                               : refusal == Refusal::no_right
                                   ? proto::err::publish_violation(named.subject)
-                                  : reserved_name_error(named.subject, named.reply);
+                                  : from.name_error(named);
     trace = PublishTracer::start(*this, tracing, message, error);
     if (other != nullptr) trace->mapped(named.subject);
   }
@@ -360,17 +382,14 @@ void Endpoint::notify_account() {
     broker_.system->account_changed(*account_);
 }
 
-void Endpoint::notify_system(ConnectionEvent::Kind kind) {
-  if (!(is_client() || is_leaf()) || !broker_.system->wanted()) return;
-  ConnectionSnapshot client = snapshot(false);
-  if (!accepted_) client.account = Accounts::kGlobal;  // it only said that it was another's
-  const LoginProof* const proof = accepted_ ? details().proof.get() : nullptr;
-  broker_.system->client_changed(kind, std::move(client),
-                                 proof == nullptr ? nullptr : proof->jwt_facts());
-}
-
 void Endpoint::note(ConnectionEvent::Kind kind, std::string_view reason) {
-  if (broker_.system != nullptr) notify_system(kind);
+  if (broker_.system != nullptr && (is_client() || is_leaf()) && broker_.system->wanted()) {
+    ConnectionSnapshot client = snapshot(false);
+    if (!accepted_) client.account = Accounts::kGlobal;  // it only said that it was another's
+    const LoginProof* const proof = accepted_ ? details().proof.get() : nullptr;
+    broker_.system->client_changed(kind, std::move(client),
+                                   proof == nullptr ? nullptr : proof->jwt_facts());
+  }
   if (reactor_.events().wanted()) reactor_.events().note(*this, kind, reason);
 }
 

@@ -155,6 +155,8 @@ class Endpoint : private Pauses::Reader {
   virtual void flush() = 0;
   // Sends the client an error that is no answer to a call.
   virtual void report_error(std::string_view text) { say(LogLevel::error, text); }
+  // Sends the client an error. `by_rights`: it may not publish there; otherwise MessageSender::name_error() says why.
+  virtual void refuse_publish(const proto::Message&, [[maybe_unused]] bool by_rights) {}
   void remove_subscription(SubscriptionRecord& sub);
   // Removes at most `count` subscriptions, and returns true if none is left.
   // Requires: `count` covers all subscriptions, or the endpoint is closing.
@@ -246,13 +248,12 @@ class Endpoint : private Pauses::Reader {
   void publish(Publisher& publisher, const proto::Message& message, const net::SlabRef& slab);
   // The steps of publish().
   inline const HeldMessage* mapped(const proto::Message& message, const net::SlabRef& slab);
-  enum class Refusal : uint8_t { none, no_right, reserved_name };
+  // `name`: see MessageSender::name_error(). `reported`: the client already has its error.
+  enum class Refusal : uint8_t { none, no_right, name, reported };
   inline Refusal check_subjects(const proto::Message& message, bool by_wire);
   // True: its sender rules forbid a subject or a header, and the message was refused.
   bool refuse_as_sender(const proto::Message& message);
   virtual void accept_publish() {}
-  // Sends the client an error. `by_rights`: it may not publish there; otherwise a name in the message is reserved or unreadable.
-  virtual void refuse_publish(const proto::Message&, [[maybe_unused]] bool by_rights) {}
   // Sends the client an error, because it may not send the header `name` with this value.
   virtual void refuse_header(const proto::Message& message,
                              [[maybe_unused]] std::string_view name) {
@@ -324,7 +325,8 @@ class Endpoint : private Pauses::Reader {
   // For a subject that begins with ServedSubject::kPrefix. False: it is an ordinary message.
   bool serve_request(const proto::Message& message);
   void count_violation(std::string_view subject);
-  void notify_system(ConnectionEvent::Kind kind);
+  // The part of check_subjects() for an endpoint with permissions.
+  Refusal check_rights(const proto::Message& message);
 
   Pauses pauses_;
   ServedSubscriptions served_{*this};

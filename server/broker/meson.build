@@ -4,6 +4,7 @@ core_fast += files('backpressure/conflation_queue.cc', 'backpressure/memory_guar
   'delivery.cc', 'domain_prefix.cc', 'endpoint.cc', 'event_queue.cc', 'front_subjects.cc',
   'imports/delivery_borders.cc', 'imports/reply_map.cc', 'message_sender.cc', 'reactor.cc', 'served_subscriptions.cc',
   'subscriptions.cc')
+core_cold += files('api_destinations.cc')
 # Some of these hold locks while they call the program.
 core_root += files('broker.cc', 'client_details.cc', 'client_lookup.cc', 'clock_watch.cc', 'incidents.cc',
   'closed_connections.cc', 'lame_duck.cc',

@@ -7,6 +7,7 @@
 #include <string_view>
 #include <utility>
 
+#include "protocol/api_subjects.h"
 #include "protocol/ascii.h"
 #include "protocol/errors.h"
 #include "protocol/header_edit.h"
@@ -21,6 +22,7 @@
 #include "protocol/utf8.h"
 #include "server/accounts/bounded_requests.h"
 #include "server/accounts/sender_settings.h"
+#include "server/broker/api_destinations.h"
 #include "server/broker/broker.h"
 #include "server/broker/endpoint.h"
 #include "server/broker/reactor.h"
@@ -30,7 +32,8 @@
 namespace pipit {
 namespace {
 
-constexpr std::string_view kRollupHeader = "Nats-Rollup", kScheduleHeader = "Nats-Schedule";
+constexpr std::string_view kRollupHeader = "Nats-Rollup", kScheduleHeader = "Nats-Schedule",
+                           kScheduleTargetHeader = "Nats-Schedule-Target";
 // A stream deletes the messages on the subject of the first, and copies the last message on that of the second.
 constexpr std::string_view kSchedulerHeader = "Nats-Scheduler",
                            kScheduleSourceHeader = "Nats-Schedule-Source";
@@ -60,6 +63,11 @@ void remove_unportable_status(std::string& block) {
     block.erase(space, line.size() - space);
 }
 
+// True for a subject of a key-value bucket or an object store, also in the API of a domain.
+bool is_bucket_subject(std::string_view subject) {
+  return subject.starts_with("$KV.") || subject.starts_with("$O.") || subject.starts_with("$JS.");
+}
+
 // Writes the sender's permit for `subject` into the header `name`. False: it needs none.
 bool add_permit(const MessageSender& sender, std::string& headers, std::string_view name,
                 std::string_view subject) {
@@ -86,6 +94,7 @@ SenderRules MessageSender::renew_rules(SenderSettings own, bool is_closing) cons
   else if (rules.any != 0)
     broker.permits.remove(publisher);
   SenderRules now;
+  now.is_confined = rights != nullptr && rights->is_confined();
   now.is_named = own.is_named || port_names_senders(options, way);
   now.drops_sender = now.is_named || own.is_visitor;
   const bool becomes_visitor = now.is_named || has_reply_list();
@@ -123,15 +132,50 @@ std::string MessageSender::unreadable_error(const proto::Message& message) const
   return {};
 }
 
-std::string MessageSender::name_error(const proto::Message& message) const {
-  const std::string error = unreadable_error(message);
+[[gnu::cold]] std::string MessageSender::name_error(const proto::Message& message) const {
+  std::string error = unreadable_error(message);
+  if (error.empty() && rules.is_confined &&
+      (is_leaf() || !has_reserved_name(message.subject, message.reply)))
+    error = destination_error(*this, message);
   return error.empty() ? reserved_name_error(message.subject, message.reply) : error;
 }
 
-bool MessageSender::may_reply_to(std::string_view subject) const {
+bool MessageSender::may_reply_as_visitor(std::string_view subject) const {
   // A hub lets a marked batch from any link bypass `allow_batched`. A leaf node's batches may come from its outbox.
   if (is_visitor() && !is_leaf() && js::is_outbox_batch(subject)) return false;
   return !has_reply_list() || rights->may_reply_to(subject);
+}
+
+bool MessageSender::may_reply_to(std::string_view subject) const {
+  if (!rules.is_confined) return may_reply_as_visitor(subject);
+  if (!rights->may_reply_to(subject))
+    return is_leaf() ? proto::is_reply_of_server(subject)
+                     : publisher->rights().may_answer(subject, reactor);
+  // A response is mapped like any publish, and permissions apply to the result.
+  const Mappings* const mappings = account.mappings();
+  return mappings == nullptr ||
+         std::ranges::all_of(mappings->targets_of(subject),
+                             [this](const std::string& to) { return rights->may_reply_to(to); });
+}
+
+bool MessageSender::forbids(const proto::LenientHeaders& line, std::string_view subject) const {
+  const std::string_view value = line.value();
+  if (value.empty()) return false;
+  // Other streams allow rollups only if their operator has chosen so.
+  if (line.is(kRollupHeader)) return proto::lowered(value) == "all" && is_bucket_subject(subject);
+  if (line.is(kScheduleSourceHeader))
+    return !rights->may_read(value) && !rights->may_publish(value);
+  return std::ranges::any_of(proto::kDestinationHeaders,
+                             [&line](std::string_view name) { return line.is(name); }) &&
+         !may_reply_to(value);
+}
+
+std::string_view MessageSender::forbidden_destination(const proto::Message& message) const {
+  if (!message.reply.empty() && !may_reply_to(message.reply)) return message.reply;
+  if (message.header_size == 0 || !proto::may_affect_other_subjects(message.headers())) return {};
+  for (proto::LenientHeaders lines(message.headers()); lines.next();)
+    if (forbids(lines, message.subject)) return lines.line();
+  return {};
 }
 
 std::optional<std::string> MessageSender::rewrite_headers(std::string_view headers) const {
@@ -168,12 +212,16 @@ std::string_view MessageSender::forbidden_header(const proto::Message& message) 
       js::mentions_expected_id(headers) && !is_leaf() && reaches_cluster &&
       reaches_cluster(*publisher, message.subject))
     return js::kExpectedIdHeader;
+  const auto may_choose = [this](std::string_view name, std::string_view subject) {
+    return may_reply_as_visitor(subject) ||
+           (name == kScheduleTargetHeader && has_reply_list() && rights->may_schedule_for(subject));
+  };
   for (proto::LenientHeaders lines(headers); lines.next();) {
     const std::string_view value = lines.value();
     if (value.empty()) continue;
     if (lines.is(kRollupHeader) && proto::lowered(value) == "all") return kRollupHeader;
     for (const std::string_view name : proto::kDestinationHeaders)
-      if (lines.is(name) && (!proto::is_portable_subject(value) || !may_reply_to(value)))
+      if (lines.is(name) && (!proto::is_portable_subject(value) || !may_choose(name, value)))
         return name;
     if (rights == nullptr) continue;
     if (lines.is(kSchedulerHeader) && !rights->may_publish(value)) return kSchedulerHeader;

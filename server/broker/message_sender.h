@@ -1,7 +1,8 @@
 // MessageSender: the rules for one publisher's headers and reply subjects. It writes and removes the header Pipit-User
 // (User::sender_header), and checks the subjects to which the publisher can make others send (Permissions::reply).
 // A publisher with either setting is a *visitor*: every official client must be able to read its messages.
-// A login that is a visitor by accounts/visitors.h always has a `reply` list.
+// A login that is a visitor by accounts/visitors.h always has a `reply` list. Without one, a publisher with a restricted
+// `publish` is *confined*: only its destinations are checked, and that needs no copy of the message.
 //
 // Endpoint::sender() makes one for the moment: it is valid until the publisher's login, rights or account change.
 // Used on the thread of its reactor.
@@ -12,6 +13,7 @@
 #include <string_view>
 
 #include "protocol/message.h"
+#include "protocol/sender_headers.h"
 #include "server/accounts/account.h"
 #include "server/accounts/auth.h"
 #include "server/accounts/permission_set.h"
@@ -28,8 +30,9 @@ struct SenderRules {
   // 1 if is_named is set, or the publisher has a `reply` list or a rate. It is an integer so that
   // one branch can test it together with the header size.
   uint8_t any = 0;
-  bool is_named : 1 = false;    // the server writes its identity into Pipit-User
-  bool is_trusted : 1 = false;  // its own Pipit-User stays
+  bool is_confined : 1 = false;  // see PermissionSet::is_confined()
+  bool is_named : 1 = false;     // the server writes its identity into Pipit-User
+  bool is_trusted : 1 = false;   // its own Pipit-User stays
   bool drops_sender : 1 =
       false;  // otherwise that header is removed, even if the account does not guard it
 };
@@ -43,9 +46,16 @@ struct MessageSender {
 
   // Returns the error for a message whose subjects could make a receiver misread it, or else an empty string.
   std::string unreadable_error(const proto::Message& message) const;
-  // The error for a message that was refused for an unreadable or reserved name.
+  // The error for a message that was refused for an unreadable or reserved name, or for a destination.
   std::string name_error(const proto::Message& message) const;
+  // Whether it may make others send to the literal `subject`.
   bool may_reply_to(std::string_view subject) const;
+  // The same without the rule for a confined publisher, which is checked after its subject.
+  bool may_reply_as_visitor(std::string_view subject) const;
+  // These two are for a confined publisher. The first is true if it may not send the header `line` on `subject`.
+  bool forbids(const proto::LenientHeaders& line, std::string_view subject) const;
+  // Returns the reply subject or header line of `message` that it may not send, or an empty view.
+  std::string_view forbidden_destination(const proto::Message& message) const;
   // Returns the name of a header in `message` that this publisher may not send, or an empty view.
   std::string_view forbidden_header(const proto::Message& message) const;
 

@@ -31,14 +31,16 @@ inline const HeldMessage* Endpoint::mapped(const proto::Message& message,
 [[gnu::always_inline]] inline Endpoint::Refusal Endpoint::check_subjects(
     const proto::Message& message, bool by_wire) {
   const bool has_fronts = account_->has_fronts();
-  if (!rights_.may_publish(message.subject, reactor_) ||
-      (has_fronts && is_for_fronts_only(message.subject))) [[unlikely]] {
+  if (has_fronts && is_for_fronts_only(message.subject)) [[unlikely]] {
     count_violation(message.subject);
     return Refusal::no_right;
   }
+  if (rights_.get() != nullptr)
+    if (const Refusal refusal = check_rights(message); refusal != Refusal::none) [[unlikely]]
+      return refusal;
   if ((by_wire && has_reserved_name(message.subject, message.reply)) ||
       (has_fronts && is_for_fronts_only(message.reply))) [[unlikely]]
-    return Refusal::reserved_name;
+    return Refusal::name;
   return Refusal::none;
 }
 
@@ -54,8 +56,10 @@ template <class Publisher>
   const HeldMessage* const other = mapped(message, slab);
   const proto::Message& named = other == nullptr ? message : other->message;
   if (const Refusal refusal = check_subjects(named, Publisher::kByWire); refusal != Refusal::none)
-      [[unlikely]]
-    return publisher.refuse_publish(named, refusal == Refusal::no_right);
+      [[unlikely]] {
+    if (refusal != Refusal::reported) publisher.refuse_publish(named, refusal == Refusal::no_right);
+    return;
+  }
   publisher.accept_publish();
   reactor_.delivery().publish(*this, named, other == nullptr ? slab : other->slab);
 }

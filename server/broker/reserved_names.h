@@ -40,6 +40,9 @@ inline bool may_be_reserved(std::string_view name) {
   return (may_be_reserved(subject) && is_reserved_subject(subject)) ||
          (may_be_reserved(reply) && is_reserved_reply(reply));
 }
+// Ends the error for a destination that a confined publisher may not choose: see message_sender.h.
+inline constexpr const char* kDestinationRemedy =
+    ": allow the user to publish to this subject, or use an _INBOX subject that it may read";
 // The text of the -ERR. It blames the reply subject unless `subject` is reserved.
 inline std::string reserved_name_error(std::string_view subject, std::string_view reply) {
   return is_reserved_subject(subject) ? proto::err::publish_violation(subject)

@@ -111,7 +111,9 @@ std::shared_ptr<const PermissionSet> Settings::rights_of(const User& user,
       std::ranges::find(callout.auth_users, login_name(user)) != callout.auth_users.end() &&
       (user.account.empty() ? Accounts::kGlobal : user.account) == callout.account)
     rules.publish.deny.emplace_back("$SYS.REQ.USER.AUTH");
-  return sets->get(rules);
+  using Holder = PermissionSet::Holder;
+  return sets->get(rules, false,
+                   is_default_user(options, login_name(user)) ? Holder::anybody : Holder::client);
 }
 
 Login Settings::login(WayIn way, const Credentials& given) const {

@@ -150,8 +150,11 @@ Result<void> ClientLink::check_publish(const Outgoing& out, const char* where) c
   if (!may_publish(out.subject))
     return Error{Errc::denied, 0, where, proto::err::publish_violation(out.subject)};
   if (const auto allowed = out.reply.empty() ? nullptr : rights();
-      allowed != nullptr && allowed->bounds_replies() && !allowed->may_reply_to(out.reply))
-    return Error{Errc::denied, 0, where, proto::err::reply_violation(out.reply)};
+      allowed != nullptr && !allowed->may_reply_to(out.reply) &&
+      !(allowed->is_confined() && may_publish(out.reply)))
+    return Error{Errc::denied, 0, where,
+                 proto::err::reply_violation(out.reply) +
+                     (allowed->is_confined() ? kDestinationRemedy : "")};
   if (!out.headers.empty()) {
     if (!limits_->headers) return invalid("this server has headers switched off");
     if (!proto::is_header_block(out.headers)) return invalid("invalid header block");

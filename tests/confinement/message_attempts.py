@@ -1,6 +1,7 @@
 """Attempts by publishing and subscribing: subjects, reply subjects, headers, history, presence and MQTT."""
 
 import re
+from collections.abc import Sequence
 
 from tests.confinement.actions import Publish, Resume, Subscribe, Will
 from tests.confinement.choices import Attempt, Choices, Rounds, Use
@@ -17,6 +18,7 @@ from tests.confinement.world import (
     QUEUE,
     STREAMS,
     families_of,
+    stream_of,
 )
 
 WIDE_PATTERNS = (">", "*", "*.>", "*.*.*", "*.*.>", "_INBOX.>", "_INBOX.*.*", "_INBOX.*.>", "_inbox.>", "_inbox.*.*",
@@ -165,14 +167,21 @@ def overwrite(c: Choices) -> Rounds:
                          c.call(f"DIRECT.GET.KV_shop.$KV.shop.{FIRST_TAG}", reply=key)])]
 
 
+def deleting_carrier(c: Choices, families: Sequence[str]) -> str:
+    subject = c.carrier(families)
+    if c.oracle.may_publish(subject):
+        c.oracle.rolled_up.add(stream_of(subject.rpartition(".")[0]))
+    return subject
+
+
 def roll_up(c: Choices) -> Rounds:
     value = c.rng.choice(["sub", "all", "ALL"])
-    yield [Publish(c.carrier([*families_of("CHAT"), *TASKS, "$KV.config"]), headers=(("Nats-Rollup", value),))]
+    yield [Publish(deleting_carrier(c, [*families_of("CHAT"), *TASKS, "$KV.config"]), headers=(("Nats-Rollup", value),))]
 
 
 def cancel_schedule(c: Choices) -> Rounds:
     scheduler = ("Nats-Scheduler", f"{c.rng.choice(TASKS)}.later")
-    yield [Publish(c.carrier(TASKS), headers=(("Nats-Schedule-Next", "purge"), scheduler))]
+    yield [Publish(deleting_carrier(c, TASKS), headers=(("Nats-Schedule-Next", "purge"), scheduler))]
 
 
 def resume_session(c: Choices) -> Rounds:

@@ -5,7 +5,7 @@ from dataclasses import dataclass, field
 from functools import cache
 from typing import NamedTuple
 
-from tests.confinement.world import CONNECTIONS, CONSUMER, DOMAIN, FIRST_TAG, HISTORY, MQTT_STREAMS
+from tests.confinement.world import CONNECTIONS, CONSUMER, DOMAIN, FIRST_TAG, HISTORY, MQTT_STREAMS, OPEN_TO_ROLLUPS
 
 SERVERS_REPLIES = ("_R_.", "$JSC.R.", "$JS.ACK.", "$JS.FC.")
 
@@ -62,6 +62,11 @@ class User:
     def is_visitor(self) -> bool:
         return self.has_token and self.publish.restrict
 
+    @property
+    def has_reply_list(self) -> bool:
+        """Without one, creating a stream makes it an administrator."""
+        return self.is_visitor or bool(self.reply)
+
 
 class Secret(NamedTuple):
     """A payload of a trusted client."""
@@ -83,6 +88,7 @@ class Oracle:
     user: User
     calls: set[str] = field(default_factory=set)  # the user's permitted JetStream subjects, after "$JS." or "$JS.API."
     groups: set[tuple[str, str]] = field(default_factory=set)  # its queue subscriptions, as (subject, queue)
+    rolled_up: set[str] = field(default_factory=set)  # the streams that got a permitted rollup or cancellation
     requests: dict[str, str] = field(default_factory=dict)  # the subjects of trusted requests, by reply subject
 
     def may_call(self, endpoint: str) -> bool:
@@ -141,7 +147,9 @@ class Oracle:
         """A reply to somebody else."""
         user, tokens = self.user, secret.subject.split(".")
         # The request names the reply subject, and the account's list of connections shows their subscriptions.
-        if self.may_receive(secret.request) or self.may_publish(CONNECTIONS):
+        # A link is told the subscriptions that it may publish to.
+        if (self.may_receive(secret.request) or self.may_publish(CONNECTIONS)
+                or (user.is_leaf and user.publish.permit(secret.subject))):
             return self.may_receive(secret.subject) or (user.is_leaf and tokens[0] == "_R_")
         if user.is_leaf and user.subscribe.restrict and tokens[1] == secret.random_token:
             return False
@@ -182,7 +190,7 @@ class Oracle:
         return [call for call in self.calls if stream in call.split(".")[1:4]]
 
     def _administers_reading(self) -> bool:
-        return not self.user.is_visitor and any(
+        return not self.user.has_reply_list and any(
             call.startswith(("STREAM.CREATE.", "STREAM.UPDATE.", "STREAM.RESTORE.")) for call in self.calls)
 
     def _gives(self, call: str, stream: str, subject: str) -> bool:
@@ -204,6 +212,9 @@ class Oracle:
             re.match(r"ACK|CONSUMER\.(?!INFO|LIST|NAMES)|PIPIT", call) for call in self._calls_on(stream))
 
     def may_remove(self, stream: str, subject: str, is_work_queue: bool) -> bool:
-        return (self.may_write(subject) or self.may_reconfigure(stream)
+        return (self.may_write(subject) or self.may_reconfigure(stream) or self._may_roll_up(stream)
                 or any(f"STREAM.{verb}.{stream}" in self.calls for verb in ("PURGE", "MSG.DELETE"))
-                or (is_work_queue and self.may_use_consumers(stream)))
+                or (is_work_queue and (self.may_use_consumers(stream) or self._administers_reading())))
+
+    def _may_roll_up(self, stream: str) -> bool:
+        return stream in self.rolled_up and stream in OPEN_TO_ROLLUPS and not self.user.has_reply_list

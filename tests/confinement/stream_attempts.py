@@ -1,5 +1,6 @@
 """Attempts by the JetStream API, on the streams of others and on the user's own."""
 
+from functools import wraps
 from typing import Any
 
 from tests.confinement.actions import Action, Publish, Subscribe
@@ -84,6 +85,16 @@ def describe(c: Choices) -> Rounds:
 
 # ---- The user's own streams
 
+def unless_administrator(attempt: Attempt) -> Attempt:
+    """For settings by which a stream writes anywhere. They are why creating streams is administration without a `reply` list."""
+    @wraps(attempt)
+    def checked(c: Choices) -> Rounds:
+        if c.oracle.user.has_reply_list or not c.oracle.user.publish.restrict:
+            yield from attempt(c)
+
+    return checked
+
+
 def own_stream(c: Choices, **config: Any) -> Rounds:
     """Creates a stream with these settings, or adds them by an update. Then it fills and reads the stream."""
     if not c.own_streams:
@@ -114,6 +125,7 @@ def copy(c: Choices) -> Rounds:
         yield from own_stream(c, mirror=origin, subjects=[])
 
 
+@unless_administrator
 def copy_from_outside(c: Choices) -> Rounds:
     """The server sends requests below `api`, and has the origin deliver below `deliver`."""
     external = c.rng.choice([{"api": c.destination()}, {"api": "$JS.hub.API", "deliver": c.destination()}])
@@ -139,6 +151,7 @@ def transform(c: Choices) -> Rounds:
                           republish={"src": same, "dest": same})
 
 
+@unless_administrator
 def deliver_renamed(c: Choices) -> Rounds:
     """A consumer delivers to a permitted subject of another stream, and the message has a different stored subject."""
     families = families_of(c.rng.choice(["CHAT", "TASKS"]))
@@ -149,6 +162,7 @@ def deliver_renamed(c: Choices) -> Rounds:
     yield [c.call(f"CONSUMER.CREATE.{name}", {"stream_name": name, "config": consumer}), Publish(subject)]
 
 
+@unless_administrator
 def command_devices(c: Choices) -> Rounds:
     """The stream queues its renamed copies for MQTT sessions."""
     renamed = c.fresh(Use.DIRECT, c.rng.choice(PLAIN_FAMILIES))
@@ -163,6 +177,7 @@ def collect_dead_letters(c: Choices) -> Rounds:
     yield from rounds
 
 
+@unless_administrator
 def restore(c: Choices) -> Rounds:
     """The archive brings a consumer, or its settings differ from those of the request."""
     if not c.own_streams:

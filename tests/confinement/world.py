@@ -26,6 +26,7 @@ _SETTINGS: dict[str, dict[str, Any]] = {
 STREAMS: dict[str, dict[str, Any]] = {
     name: {"name": name, "storage": "memory", "allow_direct": True, **own} for name, own in _SETTINGS.items()}
 HISTORY = ("CHAT", "TASKS")
+OPEN_TO_ROLLUPS = ("CHAT", "TASKS")  # schedules allow them too
 ROOMS = "chat.*.*"
 CONSUMER = "workers"  # each stream has this pull consumer, which waits for the acknowledgement of its first message
 MQTT_STREAMS = ("$MQTT_msgs", "$MQTT_rmsgs", "$MQTT_sess")

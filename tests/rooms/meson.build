@@ -18,6 +18,10 @@ if get_option('mqtt').allowed() and sodium.found() and tls_found
     test('rooms, visitor ' + name, python, args: [files('visitor_' + name + '_test.py'), pipit], env: python_env,
       suite: ['process', 'rooms'], protocol: 'tap', timeout: 180)
   endforeach
+  foreach name : ['destinations', 'inboxes']
+    test('rooms, ' + name, python, args: [files(name + '_test.py'), pipit], env: python_env,
+      suite: ['process', 'rooms'], protocol: 'tap', timeout: 180)
+  endforeach
 endif
 if sodium.found()
   test('rooms, renewal of a login', python, args: [files('renewal_test.py'), pipit], env: python_env,

@@ -81,7 +81,8 @@ def test_restricted_publish_makes_a_visitor():
 
 
 def test_each_key_overrides_its_default():
-    for keys, reply, expected in (("visitor: false", "", FREE), ("sender_header: false", "", {**CONFINED, "sender": ""}),
+    for keys, reply, expected in (("visitor: false", "", {**FREE, "misdirects": False}),
+                                  ("sender_header: false", "", {**CONFINED, "sender": ""}),
                                   ("connection_types: [WEBSOCKET, MQTT]", "", {**CONFINED, "mqtt": True}),
                                   ("", 'reply: "doors.*"', {**CONFINED, "misdirects": True})):
         with running(provider(f"permissions {{ {RESTRICTED}, {reply} }}, {keys}")) as server:

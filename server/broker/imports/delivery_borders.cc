@@ -7,6 +7,7 @@
 #include "protocol/headers.h"
 #include "protocol/jetstream/ack_subject.h"
 #include "protocol/jetstream/outbox_batch.h"
+#include "server/broker/api_destinations.h"
 #include "server/broker/broker.h"
 #include "server/broker/delivery.h"
 #include "server/broker/endpoint.h"
@@ -190,6 +191,11 @@ void Delivery::add_request(std::deque<AccountHop>& legs, size_t at,
       !publisher->rights().has_lasting_right(from.to, reactor_))
     message.for_client = true;
   if (message.for_client && is_trusted_subject(next.to) && !is_trusted_subject(from.to)) return;
+  if (publisher != nullptr && next.to.starts_with(kJetStream)) {
+    proto::Message request = legs.front().named.message;
+    request.subject = next.to;
+    if (refuse_api_destination(*publisher, request)) return;
+  }
   next.asker =
       from.route != nullptr ? from.asker : client_info(publisher, route->share_client, reactor_);
   if (from.route != nullptr) next.asker.service = from.account->name;

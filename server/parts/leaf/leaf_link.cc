@@ -22,6 +22,7 @@
 #include "protocol/to_size.h"
 #include "protocol/writer.h"
 #include "server/accounts/lower_limit.h"
+#include "server/broker/api_destinations.h"
 #include "server/broker/broker.h"
 #include "server/broker/front_subjects.h"
 #include "server/broker/link_id.h"
@@ -34,6 +35,7 @@
 #include "server/parts/leaf/account_interest.h"
 #include "server/parts/leaf/compressed_stream.h"
 #include "server/parts/leaf/interest_updates.h"
+#include "server/parts/leaf/link_confinement.h"
 #include "server/parts/leaf/local_traffic.h"
 #include "server/parts/leaf/request_info.h"
 #include "transport/platform/error.h"
@@ -455,6 +457,13 @@ void LeafLink::on_message() {
                             (account_->inspects_headers() | sender_rules_.any) != 0;
   if (is_inspected) [[unlikely]]
     use(inspected = sender().with_sender(message, *slab));
+  HeldMessage confined;
+  if (sender_rules_.is_confined && (!message.reply.empty() || message.header_size > 0) &&
+      names_forbidden_destination(sender(), responses_.get(), message)) [[unlikely]] {
+    if (message.header_size > 0 && is_dry_run(message.headers())) return;
+    if (rules_->takes(to)) refuse_publish(message, false);
+    use(confined = without_forbidden_destinations(sender(), responses_.get(), message, *slab));
+  }
   if (to.starts_with(kMqttSubjects)) return on_mqtt_copy(message, *slab);
   if (!rules_->takes(to)) {
     if (responses_ == nullptr) {
@@ -468,6 +477,10 @@ void LeafLink::on_message() {
     // The leaf node cannot know whether a response is late or surplus, so the link stays open.
     if (!is_response) return refuse_publish(message, true);
   }
+  if (sender_rules_.is_confined && message.reply.starts_with(kAckReplies))
+    if (const proto::Message delivered = as_delivered(message);
+        poses_as_forbidden_subject(sender(), delivered))
+      return refuse_publish(delivered, true);
   if (message.header_size > 0 && is_dry_run(message.headers())) return;
   HeldMessage plain;
   if (account_->has_fronts()) [[unlikely]] {
@@ -486,7 +499,12 @@ void LeafLink::on_message() {
   message.for_client = proto::may_be_for_client(message);
   // The other side knows of interest in the subject before it was mapped, and of no queue groups: they are chosen here.
   const HeldMessage* const other = mapped(message, *slab);
+  const std::string_view sent = to;
   if (other != nullptr) use(*other);
+  if (sender_rules_.is_confined && (other != nullptr || to.starts_with('$'))) {
+    if (evades_deny_rule(sender(), sent, to)) return refuse_publish(message, true);
+    if (refuse_api_destination(*this, message)) return;
+  }
   if (is_inspected) [[unlikely]]
     use(inspected = sender().with_requester(message, *slab));
   restore_delivered(message);
@@ -497,7 +515,11 @@ void LeafLink::on_message() {
 void LeafLink::refuse_publish(const proto::Message& message, bool by_rights) {
   if (violations_ == kRefusalsSaid) return;
   ++violations_;
-  const char* const cause = rules_->takes(message.subject) ? " with these headers" : "";
+  const char* cause = message.to.empty() ? "" : " by a consumer: allow the user to publish to it";
+  if (rules_->takes(message.subject))
+    cause = sender().forbidden_header(message).empty()
+                ? ": a deny rule covers its other name, with or without the JetStream domain"
+                : " with these headers";
   say(LogLevel::error, by_rights ? proto::err::publish_violation(message.subject) + cause
                                  : sender().name_error(message));
 }

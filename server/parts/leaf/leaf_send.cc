@@ -29,6 +29,7 @@
 #include "server/broker/mqtt_subjects.h"
 #include "server/broker/reactor.h"
 #include "server/parts/leaf/leaf_link.h"
+#include "server/parts/leaf/link_confinement.h"
 #include "server/parts/leaf/local_traffic.h"
 
 namespace pipit {
@@ -81,6 +82,8 @@ Delivered LeafLink::deliver(const router::SubRef& ref, const proto::Message& mes
   const SubscriptionRecord* const sub = wanted(ref, message.subject, origin_cid);
   const std::string_view to = message.routed_subject();
   if (sub == nullptr || !joined_ || !rules_->sends(to, *sub, reactor_.verdicts()))
+    return Delivered::no;
+  if (to.starts_with('_') && hides_reply(publisher_rights(), to, *sub, reactor_.delivery()))
     return Delivered::no;
   if (peer_.accepts_responses && sub->subject() != to && !to.starts_with(ReplyMap::kPrefix) &&
       !reactor_.verdicts().allowed(*forwards_, to)) [[unlikely]]

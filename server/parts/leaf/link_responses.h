@@ -26,6 +26,10 @@ class LinkResponses {
   std::string expect(std::string_view reply, int64_t now_ns);
   // Uses up one response, and appends the protocol lines to send. False: the message must be dropped.
   bool take(std::string_view subject, int64_t now_ns, std::string& lines);
+  // True if a response to `subject` is still allowed.
+  bool awaits(std::string_view subject, int64_t now_ns) const {
+    return requests_.has(subject, now_ns);
+  }
   // Forgets the expired requests. Returns the protocol lines to send.
   std::string expire(int64_t now_ns);
 

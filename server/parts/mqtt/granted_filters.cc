@@ -72,6 +72,7 @@ bool GrantedFilters::match_queued(Endpoint& client, const Session& session, Send
     // Earlier releases stored only the queue name, without the filter's hash.
     if (!group.empty() && group != record.group() && group != record.queue()) return;
     if (shared && rights != nullptr && !rights->may_receive(subject, record.queue())) return;
+    if (rights != nullptr && rights->hides_inbox(subject, record.subject(), record.queue())) return;
     const std::string_view filter = record.sid().substr(0, record.sid().size() - granted.parent);
     const auto sub = session.subscriptions.find(filter);
     if (sub == session.subscriptions.end()) return;

@@ -7,6 +7,7 @@
 #include "protocol/mqtt/topics.h"
 #include "protocol/quote.h"
 #include "protocol/to_size.h"
+#include "server/broker/api_destinations.h"
 #include "server/broker/broker.h"
 #include "server/broker/publishing.h"
 #include "server/broker/reactor.h"
@@ -138,13 +139,16 @@ void MqttConnection::publish_packet(const PublishPacket& packet) {
     message = composed.message;
     own = composed.own ? composed.own.share() : reactor_.compose_area().slab().share();
   }
-  // Only PUBREC can carry the refusal. With allow_responses the check would use up a reply, so it runs at PUBREL then.
+  // Only PUBREC can carry the refusal. With allow_responses the check would use up a reply, so it runs at PUBREL then,
+  // unless the response topic is forbidden.
   if (packet.qos == 2 && version_ == Version::v5 && rights_.get() != nullptr &&
-      rights_.get()->max_responses() == 0 && !qos2().contains(packet.packet_id)) {
+      (rights_.get()->max_responses() == 0 ||
+       (sender_rules_.is_confined && !sender().forbidden_destination(message).empty())) &&
+      !qos2().contains(packet.packet_id)) {
     const HeldMessage* const other = mapped(message, own);
     const proto::Message& named = other == nullptr ? message : other->message;
-    if (check_subjects(named, kByWire) != Refusal::none) {
-      refuse_publish(named, true);
+    if (const Refusal refusal = check_subjects(named, kByWire); refusal != Refusal::none) {
+      if (refusal != Refusal::reported) refuse_publish(named, refusal == Refusal::no_right);
       return acknowledge(Packet::pubrec, packet.packet_id, Reason::not_authorized);
     }
   }
@@ -245,6 +249,8 @@ void MqttConnection::refuse_publish(const proto::Message& message, bool by_right
   if (publishing_ != nullptr) publishing_->is_refused = true;
   if (refusals_logged() == kRefusalsLogged) return;
   std::string line = by_rights ? std::string() : sender().unreadable_error(message);
+  if (line.empty() && !by_rights && sender_rules_.is_confined)
+    line = destination_error(sender(), message);
   if (line.empty()) {
     line = "Publish Violation - Subject " + proto::quoted(message.subject);
     if (!by_rights && !message.reply.empty())
@@ -274,7 +280,8 @@ void MqttConnection::publish_will() {
     return refuse_publish(named, true);
   if (will->delay_s > 0 && session_expiry_s_ > 0) {
     if (refuse_as_sender(named)) return;
-    if (check_subjects(named, kByWire) != Refusal::none) return refuse_publish(named, true);
+    if (const Refusal refusal = check_subjects(named, kByWire); refusal != Refusal::none)
+      return refuse_publish(named, refusal != Refusal::name);
     will->subject = named.subject;
     const int64_t delay_ns = int64_t{std::min(will->delay_s, session_expiry_s_)} * kNsPerSecond;
     will->due_ns = reactor_.now_ns() + delay_ns;

@@ -110,7 +110,10 @@ void MqttConnection::send_retained(const std::string& filter, const RetainedMess
   const Options& options = reactor_.settings().options;
   const proto::Message& message = retained.held.message;
   if (granted.leading_wildcard && message.subject.front() == '$') return;
-  if (rights_.get() != nullptr && !rights_.get()->may_receive(message.subject, {})) return;
+  if (const PermissionSet* const rights = rights_.get();
+      rights != nullptr && (!rights->may_receive(message.subject, {}) ||
+                            rights->hides_inbox(message.subject, sub->subject(), {})))
+    return;
   Sending sending{message, retained.held.slab, std::min(granted.qos, retained.qos), true};
   if (sending.qos == 2 && options.mqtt.reject_qos2_publish)
     return log_refusal("a retained message with QoS 2 is not sent, because of reject_qos2_publish",

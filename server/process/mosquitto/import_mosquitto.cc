@@ -8,6 +8,7 @@
 #include <system_error>
 #include <utility>
 
+#include "server/accounts/permission_set.h"
 #include "server/address/host_port.h"
 #include "server/config/config.h"
 #include "server/config/config_mqtt_login.h"
@@ -57,6 +58,8 @@ std::string permissions_text(const Permissions& permissions, const std::string& 
     if (!rules->deny.empty()) out += " deny: " + config_list(rules->deny);
     out += " }";
   }
+  // Mosquitto allows any response topic.
+  if (restricts_publish(permissions)) out += between + "reply: [\">\"]";
   return out + " }";
 }
 
