@@ -57,6 +57,16 @@ void Incidents::login_failed(std::string_view ip, std::string_view user, int64_t
   }
 }
 
+void Incidents::shut_out(WayIn way, std::string_view ip, int64_t now_ns) {
+  const WayIn port = way.transport == Transport::websocket ? way.with(Protocol::nats) : way;
+  const std::lock_guard lock(mutex_);
+  auto found = std::ranges::find(outsiders_, port, &Outsider::port);
+  if (found == outsiders_.end()) found = outsiders_.emplace(found);
+  found->port = port;
+  found->at_ns = now_ns;
+  found->ip = ip;
+}
+
 void Incidents::accept_failed(int sys_errno, int64_t now_ns) {
   const std::lock_guard lock(mutex_);
   refusal_ = {sys_errno, now_ns};
@@ -83,6 +93,7 @@ void Incidents::set_outdated_import(OutdatedImport outdated) {
 void Incidents::shift_dates(int64_t step_ns) {
   const std::lock_guard lock(mutex_);
   for (KeptCutOff& each : cut_off_) each.at_ns += step_ns;
+  for (Outsider& each : outsiders_) each.at_ns += step_ns;
   if (refusal_.at_ns != 0) refusal_.at_ns += step_ns;
   for (KeptGuesser& each : guessers_) {
     each.first_ns += step_ns;
@@ -135,6 +146,11 @@ std::vector<Incidents::Guesser> Incidents::guessers() const {
       if (!user.view().empty()) all.back().users.emplace_back(user.view());
   }
   return all;
+}
+
+std::vector<Incidents::Outsider> Incidents::outsiders() const {
+  const std::lock_guard lock(mutex_);
+  return outsiders_;
 }
 
 Incidents::Refusal Incidents::last_refusal() const {

@@ -14,6 +14,7 @@
 #include <utility>
 #include <vector>
 
+#include "server/accounts/way_in.h"
 #include "server/broker/stats.h"
 
 namespace pipit {
@@ -47,6 +48,13 @@ class Incidents {
     std::vector<std::string> users;  // the first names that were tried
   };
 
+  // The last client that protected mode has refused on one port.
+  struct Outsider {
+    WayIn port;  // one of open_listeners(), or kPageClient
+    int64_t at_ns = 0;
+    std::string ip;
+  };
+
   // A stream of the configuration that JetStream has refused to create or update.
   struct UnappliedStream {
     std::string account, stream, why;
@@ -65,6 +73,8 @@ class Incidents {
 
   void cut_off(const ConnectionSnapshot& client, MessageCount lost = {});
   void login_failed(std::string_view ip, std::string_view user, int64_t now_ns);
+  // Protected mode has refused a client.
+  void shut_out(WayIn way, std::string_view ip, int64_t now_ns);
   // The system has no more descriptors or memory for connections.
   void accept_failed(int sys_errno, int64_t now_ns);
   // An empty `error` means that the reload succeeded.
@@ -81,6 +91,7 @@ class Incidents {
   // Returns the disconnections after this number; 0 returns all recorded ones.
   std::vector<CutOff> cut_off_since(uint64_t number) const;
   std::vector<Guesser> guessers() const;
+  std::vector<Outsider> outsiders() const;
   struct Refusal {
     int sys_errno = 0;
     int64_t at_ns = 0;  // 0: none
@@ -129,6 +140,7 @@ class Incidents {
   std::vector<KeptCutOff> cut_off_;  // oldest first
   uint64_t cut_off_count_ = 0;
   std::vector<KeptGuesser> guessers_;
+  std::vector<Outsider> outsiders_;
   Refusal refusal_;
   std::string reload_error_;
   std::vector<UnappliedStream> unapplied_streams_;

@@ -216,6 +216,8 @@ bool Admission::is_shut_out(bool by_settings, std::string_view user) const {
 void Admission::refuse_outsider() {
   const std::string why = protection_text(settings().options, client_.way_);
   log_denial(why);
+  Broker& broker = client_.broker_;
+  broker.incidents.shut_out(client_.way_, client_.peer().host, broker.wall_ns(reactor().now()));
   std::string error = std::string(proto::err::kProtectedMode).append(why);
   // After an error that it does not know, the JavaScript client waits 20 s, and then reports only a timeout. So it also gets
   // one that it knows. It gives up after two of those in a row, which the unknown one prevents.

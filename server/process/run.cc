@@ -200,7 +200,7 @@ void announce(const Server& server, const Options& shown, bool plain_passwords, 
 std::vector<OpenPort> open_ports(const Server& server, const Options& options) {
   std::vector<OpenPort> ports{{"monitoring", options.https_port != 0 ? "https://" : "http://",
                                options.monitor_host(), server.monitor_port(), AddressFamily::any,
-                               options.monitor_host().empty()}};
+                               is_monitoring_protected(options)}};
   using Names = std::pair<const char*, const char*>;
   for (const WayIn way : open_listeners(options)) {
     const bool secure = tls_of(options, way).enabled();

@@ -348,6 +348,26 @@ def a_reload_that_adds_a_login_closes_the_monitoring_port():
         check(PROTECTED in by_http(dial(server.monitor_port(), OTHER), OTHER, None, "/connz"))
 
 
+def refusals_raise_a_health_warning():
+    def warnings(server):
+        return {each["what"].partition(" on ")[2] for each in server.json("/overviewz")["reasons"] if each["kind"] == "protected_mode"}
+
+    row = Row("", {})
+    with start(row) as server:
+        server.ready()
+        for entrance in ENTRANCES:
+            equal(refusal_at(server, row, entrance, LOCAL), None)
+        equal(warnings(server), set())
+        for entrance in "nats", "mqtt_ws", "files", "leaf_listener", "connz", "healthz":
+            refusal_at(server, row, entrance, OTHER)
+        wait_until(lambda: warnings(server) == {"the client port", "the WebSocket port", "listeners[3]", "the monitoring port"})
+        server.wait_log(rf"needs attention: \[protected_mode\] .* the client port.* {STRANGER}.*flag -a")
+        equal(server.get("/healthz")[0], 200)
+        server.config.write_text(replace(row, top=USERS % "").config())
+        server.send(signal.SIGHUP)
+        wait_until(lambda: warnings(server) == {"the monitoring port"})
+
+
 def a_hub_advertises_no_address_that_refuses_the_leaf_node():
     for leafnodes, flags, count in (
         ("", [], 0),
@@ -402,6 +422,7 @@ def the_ports_file_lists_only_addresses_that_serve():
         (f"host: {SERVER}", {SERVER}, {SERVER}, {SERVER}),
         ("host: 0.0.0.0", far, far, far),
         (USERS % "", far, set(), far),
+        (USERS % "" + ANY, far, set(), far),
     ):
         with ServerProcess(PIPIT, f'{ports}, ports_file_dir: "@DIR@"\n{top}') as server:
             wait_until((file := server.folder / f"pipit_{server.pid}.ports").exists)
@@ -438,6 +459,7 @@ CASES = [(row.name, partial(check_row, row)) for row in TABLE] + [
         devices_get_a_connack_that_they_can_read,
         a_reload_that_removes_the_login_closes_every_machine,
         a_reload_that_adds_a_login_closes_the_monitoring_port,
+        refusals_raise_a_health_warning,
         a_hub_advertises_no_address_that_refuses_the_leaf_node,
         a_unix_socket_needs_no_login,
         an_adopted_socket_needs_no_login,

@@ -27,9 +27,10 @@ PAGES = 6
 
 @contextlib.contextmanager
 def machine(name, *command):
-    """A server with the $NAME and the /var/lib of its own machine."""
+    """A server with the variables and the /var/lib of its own machine."""
     script = f"mount -t tmpfs tmpfs /var/lib && exec {shlex.join(command)}"
-    with subprocess.Popen(["unshare", "--mount", "sh", "-c", script], env=os.environ | {"NAME": name}) as process:
+    variables = {"NAME": name, "MONITOR": f'"{name}:8222"'}
+    with subprocess.Popen(["unshare", "--mount", "sh", "-c", script], env=os.environ | variables) as process:
         try:
             yield process
         finally:

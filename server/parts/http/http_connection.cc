@@ -455,6 +455,7 @@ Refusal HttpConnection::serve_public(const net::HttpHead& head, bool asks_health
       peer().needs_login && lacks_login(now, way_, peer_info(), true, now.no_auth_user(way_))) {
     std::string why = protection_text(now.options, way_);
     say(LogLevel::error, why);
+    broker_.incidents.shut_out(way_, peer().host, broker_.wall_ns(reactor_.now()));
     return {403, std::move(why)};
   }
   if (const std::string fault = fault_of_host_name(reactor_.settings().options, head, rules_.tls);

@@ -17,6 +17,7 @@
 #include "protocol/figure_text.h"
 #include "server/address/host_port.h"
 #include "server/files/file_path.h"
+#include "server/ingress/protected_mode.h"
 #include "server/parts/jetstream/import/import_accounts.h"
 #include "server/parts/jetstream/import/import_record.h"
 #include "server/parts/jetstream/import/nats_store.h"
@@ -56,7 +57,8 @@ Options options_for_import(const Options& given, const std::vector<NatsStream>& 
   options.dont_listen = true;
   options.config_file = given.config_file;
   options.server_name = given.server_name;
-  options.http_host = given.monitor_host();
+  options.host = given.host;
+  if (!is_monitoring_protected(given)) options.http_host = given.monitor_host();
   options.http_port = given.http_port;
   options.https_port = given.https_port;
   options.http_base_path = given.http_base_path;
@@ -196,8 +198,9 @@ Result<bool> Takeover::fill_staging() {
   Server::Impl::broker_of(server).imports_store = true;
   PIPIT_TRY(server.start());
   if (server.monitor_port() != 0)
-    log(LogLevel::info, "Monitoring answers during the import on " +
-                            join_host_port(bound_host(options.http_host), server.monitor_port()));
+    log(LogLevel::info,
+        "Monitoring answers during the import on " +
+            join_host_port(bound_host(options.monitor_host()), server.monitor_port()));
   Result<void> copied = copy_streams(server, options);
   if (copied) copied = write_import_record(staged_store(), streams_);
   // Check for changes before reporting an error, because a concurrently deleted file causes one.

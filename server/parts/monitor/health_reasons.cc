@@ -5,6 +5,7 @@
 #include <cerrno>
 #include <cstring>
 #include <map>
+#include <memory>
 #include <tuple>
 #include <utility>
 
@@ -12,6 +13,7 @@
 #include "protocol/rfc3339.h"
 #include "server/broker/broker.h"
 #include "server/ingress/listener.h"
+#include "server/ingress/protected_mode.h"
 #include "server/parts/monitor/job_reasons.h"
 #include "server/parts/monitor/monitor_fronts.h"
 #include "server/parts/monitor/stream_reports.h"
@@ -55,6 +57,7 @@ constexpr auto kKindNames = std::to_array<std::string_view>({"store",
                                                              "dead_letters",
                                                              "key_stuck",
                                                              "cut_off",
+                                                             "protected_mode",
                                                              "failed_logins",
                                                              "certificate",
                                                              "import_outdated",
@@ -490,6 +493,23 @@ void judge_clients(const Broker& broker, const HealthFigures& now,
   }
 }
 
+void judge_protected_ports(const Broker& broker, const HealthFigures& now,
+                           std::vector<HealthReason>& reasons) {
+  const std::shared_ptr<const Settings> settings = broker.settings();
+  const Options& options = settings->options;
+  for (const auto& [port, at_ns, ip] : broker.incidents.outsiders()) {
+    const bool is_protected = port == kPageClient ? is_monitoring_protected(options)
+                                                  : refuses_other_machines(options, port);
+    if (!is_protected || now.now_ns - at_ns >= 10 * now.minute_ns) continue;
+    HealthReason reason{
+        HealthKind::protected_mode, "Other machines are refused on " + port_name(port), {}, {}};
+    reason.what = reason.text;
+    reason.more = "The last one was " + ip + ".";
+    reason.todo = "In protected mode, " + protection_text(options, port) + ".";
+    reasons.push_back(std::move(reason));
+  }
+}
+
 void check_start(const Incidents& incidents, std::vector<HealthReason>& reasons) {
   if (auto [changes, advice] = incidents.outdated_import(); !changes.empty()) {
     HealthReason reason{
@@ -633,6 +653,7 @@ std::vector<HealthReason> judge_health(const Broker& broker, const Listeners& li
   judge_links(figures, reasons);
   judge_fronts(broker, false, reasons);
   judge_clients(broker, figures, reasons);
+  judge_protected_ports(broker, figures, reasons);
   check_start(broker.incidents, reasons);
   for (const auto& [what, why] : broker.incidents.failures())
     reasons.push_back(failed_part(what, why));

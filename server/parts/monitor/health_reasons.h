@@ -51,6 +51,7 @@ struct HealthReason {
     dead_letters,           // jobs of a consumer have become dead letters
     key_stuck,              // a job blocks later jobs with the same key
     cut_off,                // a client did not read fast enough
+    protected_mode,         // a port has refused another machine
     failed_logins,          // many logins from one address have failed
     certificate,            // a certificate expires soon
     import_outdated,        // nats-server has written to its store since the import

@@ -400,6 +400,7 @@ bool MonitorHttp::Impl::refuses_other_machine(uint64_t id, bool head_only) {
       !is_monitoring_closed(broker, listener.descriptor(), found->second->address()))
     return false;
   const std::string why = protection_text(broker.options, kPageClient);
+  broker.incidents.shut_out(kPageClient, found->second->address().host, net::Loop::unix_ns());
   // Scrapers do not show the body, and ask again every few seconds.
   if (now_ns() >= next_refusal_line_ns) {
     next_refusal_line_ns = now_ns() + 60 * kNsPerSecond;

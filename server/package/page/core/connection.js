@@ -164,11 +164,11 @@ export class Connection {
   /** @param {unknown} error */
   #refused(error) {
     const text = textOf(error);
-    if (this.#isClosed || !/^(Authorization Violation|User Authentication|maximum .*connections)/.test(text)) return;
+    if (this.#isClosed || !/^(Authorization Violation|User Authentication|maximum .*connections|Protected Mode)/.test(text)) return;
     this.#refusal = text.split(": token: ")[0];  // pages compare `state.error`, so the cause goes only to `onError`
     const [, until, reason = ""] = /: banned until ([^,\s]+)(?:, reason: (\S+))?$/.exec(text) ?? [];
     if (until) this.#ban = { until: new Date(until), reason: decodeURIComponent(reason) };
-    else if (!text.startsWith("maximum ")) this.#owner.tokenRefused(text);
+    else if (!/^(maximum|Protected) /.test(text)) this.#owner.tokenRefused(text);
   }
 
   /** The client does not take this answer to its login for a refusal, and would only report a timeout. */
