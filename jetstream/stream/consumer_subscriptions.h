@@ -6,16 +6,17 @@
 //
 // The long format of acknowledgements needs `js_ack_fc_v2`, because it would bypass existing deny rules. Local clients may
 // then still use the short one; from a link, that one is meant for another server. A link may use neither for the streams of
-// MQTT and outboxes.
+// MQTT and outboxes. After a reload has changed the flag, the former format stays valid for the messages that were pending then.
 //
 // Consumers owns it, and uses it on its reactor. The destructor does not unsubscribe. `host` is null after the reactor has
 // closed, and then the methods do nothing.
 #pragma once
+#include <array>
+#include <cstdint>
 #include <functional>
 #include <map>
 #include <string>
 #include <string_view>
-#include <vector>
 
 #include "jetstream/config/settings.h"
 #include "jetstream/runtime/host.h"
@@ -39,15 +40,41 @@ class ConsumerSubscriptions {
   // Ends all subscriptions.
   void close(Host* host);
 
+  // True if a reload has changed `js_ack_fc_v2`. Then call switch_format(); for each consumer add(), and keep_former_format()
+  // if it has pending messages; and last update().
+  bool is_outdated(const Settings& settings) const {
+    return pulls_ != 0 && !is_internal_ && is_long_ != *settings.ack_fc_v2;
+  }
+  void switch_format();
+  // The consumer has delivered no message of the stream after `last_seq`.
+  void keep_former_format(std::string_view consumer, uint64_t last_seq);
+  // Subscribes to the acknowledgements of the formats that are valid now.
+  void update(Host* host);
+  bool keeps_former_format(std::string_view consumer) const { return former_.contains(consumer); }
+  // The consumer's messages up to `seq` need no acknowledgement any more.
+  void note_ack_floor(Host* host, std::string_view consumer, uint64_t seq);
+  // False if `ack` uses the former format for a message that was never delivered in it.
+  bool accepts_format(const HostMessage& ack) const;
+
   // These two are valid after open(). See ack_scope() and Consumer::World.
   const std::string& scope() const { return scope_; }
   const std::string& stream_tokens() const { return stream_tokens_; }
 
  private:
+  void end_flow(Host& host, std::string_view consumer);
+  std::string_view stream_name() const {
+    return std::string_view(stream_tokens_).substr(is_long_ ? scope_.size() : 0);
+  }
+
   Receiver& receiver_;
   std::string scope_, stream_tokens_;
-  std::vector<Host::Subscription> shared_;
-  std::map<std::string, Host::Subscription, std::less<>> flow_;  // by the consumer's name
+  bool is_internal_ = false, is_long_ = false;
+  // 0: none.
+  Host::Subscription pulls_ = 0, short_acks_ = 0, local_short_acks_ = 0, long_acks_ = 0;
+  // By the consumer's name: its flow control replies in the short and the long format.
+  std::map<std::string, std::array<Host::Subscription, 2>, std::less<>> flow_;
+  // By the consumer's name: see keep_former_format().
+  std::map<std::string, uint64_t, std::less<>> former_;
 };
 
 }  // namespace pipit::js

@@ -555,7 +555,7 @@ bool Consumers::receive(const HostMessage& message) {
   Consumer* const one = find(consumer_of_ack(message.subject, subscriptions_.scope()));
   // A consumer with AckPolicy::none does not accept acknowledgements.
   if (one == nullptr || one->setup().rules().ack_policy == AckPolicy::none ||
-      is_foreign(*one, message))
+      is_foreign(*one, message) || !subscriptions_.accepts_format(message))
     return false;
   one->ack(message);
   return true;
@@ -654,6 +654,15 @@ void Consumers::give_turn(Consumer& consumer) {
 
 bool Consumers::run() {
   if (shard_.host() == nullptr) return false;
+  if (subscriptions_.is_outdated(settings())) {
+    subscriptions_.switch_format();
+    for (const auto& [name, each] : all_) {
+      subscriptions_.add(shard_.host(), each->setup());
+      if (const auto stats = each->stats(); stats.ack_pending > 0)
+        subscriptions_.keep_former_format(name, stats.next_seq - 1);
+    }
+    subscriptions_.update(shard_.host());
+  }
   const Instant now = this->now();
   if (look_at_ && look_at_ <= now) look_for_gone();
   if (retry_at_ && retry_at_ <= now) {
@@ -677,6 +686,8 @@ bool Consumers::run() {
       continue;
     }
     const Consumer::Then then = each->run();
+    if (subscriptions_.keeps_former_format(each->name()))
+      subscriptions_.note_ack_floor(shard_.host(), each->name(), each->first_needed() - 1);
     shard_.turns().end_turn(this, each);
     if (then == Consumer::Then::new_one)
       hungry_.insert(each);

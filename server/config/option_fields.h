@@ -193,7 +193,7 @@ inline constexpr auto kTableFor<JetStreamOptions> = all<JetStreamOptions>(
     taken("max_batch_inflight_total", &JetStreamOptions::max_batch_inflight_total),
     taken("max_batch_size", &JetStreamOptions::max_batch_size),
     taken("max_batch_timeout", &JetStreamOptions::max_batch_timeout_ns),
-    refused("js_ack_fc_v2", &JetStreamOptions::ack_fc_v2),
+    taken("js_ack_fc_v2", &JetStreamOptions::ack_fc_v2),
     refused("compact_interval", &JetStreamOptions::compact_interval_ns));
 
 template <>

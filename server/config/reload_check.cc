@@ -36,7 +36,6 @@ std::string key_of(std::string path) {
       {"operators.resolver.url", "resolver"},
       {"operators.", ""},
       {"auth_callout", "authorization.auth_callout"},
-      {"jetstream.js_ack_fc_v2", "feature_flags.js_ack_fc_v2"},
       {"jetstream.sync_always", "jetstream.sync_interval"}};
   for (const auto& [field, key] : kKeys)
     if (path.starts_with(field)) return path.replace(0, field.size(), key);

@@ -98,7 +98,6 @@ def apply(server, config):
 
 
 KEY_OF_FIELD = {"operators.jwts": "operator", "operators.resolver.url": "resolver", "jetstream.sync_always": "jetstream.sync_interval",
-                "jetstream.js_ack_fc_v2": "feature_flags.js_ack_fc_v2",
                 **{f"operators.resolver.{name}": f"resolver_tls.{name}" for name in ("ca_file", "cert_file", "key_file")}}
 
 
@@ -342,7 +341,7 @@ rows(as_if_started, WEB, see.paced(lambda server: WebClient(server.port("websock
 rows(refused, JS, None, "jetstream.", enabled=False, store_dir="@DIR@/other", domain="x",
      sync_always=Keys(sync_interval="2m"), strict=False, request_queue_limit=9, max_buffered_msgs=9,
      max_buffered_size=999, import_nats_store=False, compact_interval=NEVER)
-rows(refused, JS, None, "jetstream.", "feature_flags.", js_ack_fc_v2=True)
+rows(accepted, JS, None, "jetstream.", "feature_flags.", js_ack_fc_v2=True)  # see ack_format_test.py
 rows(refused, changed(JS, {"jetstream.sync_interval": "2m"}), None, "jetstream.", sync_interval=NEVER)
 rows(as_if_started, JS, see.store_limits, "jetstream.", max_memory_store=2 * 10**8, max_file_store=2 * 10**9)
 rows(as_if_started, JS, see.jetstream_errors, "jetstream.", "jetstream.limits.",

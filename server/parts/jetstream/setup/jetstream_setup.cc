@@ -211,6 +211,7 @@ void take_jetstream_options(Broker& broker, js::JetStream& jetstream) {
   max.batch = settings->options.max_pending;
   if (now.max_memory_store >= 0) max.memory = now.max_memory_store;
   if (now.max_file_store >= 0) max.file = now.max_file_store;
+  *jetstream.settings().ack_fc_v2 = now.ack_fc_v2;
   jetstream.set_batch_limits(batch_limits(now));
   jetstream.take_limits();
   change_jetstream_accounts(broker, jetstream);
