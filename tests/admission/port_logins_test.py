@@ -8,7 +8,8 @@ from tests.admission.broker import Broker, Config, merged, running, with_tls
 from tests.admission.cases import PROGRAM, case, run_cases
 from tests.admission.certificates import server_tls
 from tests.admission.ways import WAYS, Credentials, Route
-from tests.support.server_process import check, equal
+from tests.mqtt.device import Device, Message
+from tests.support.server_process import check, equal, wait_until
 
 NOBODY, ANN = Credentials(), Credentials("ann", "secret")
 LOGIN: Config = {"user": "ann", "password": "secret"}
@@ -107,6 +108,24 @@ def an_empty_list_of_users_admits_nobody() -> None:
         check(broker.enter("in_process", NOBODY).admitted)
     with running(PROGRAM, {"authorization": LOGIN, "leafnodes": {"authorization": {"users": []}}}) as broker:
         equal(admitting(broker, ANN), ALL - {"leaf", "leaf_ws"})
+
+
+@case()
+def the_will_of_the_last_user_is_revoked_with_it() -> None:
+    with running(PROGRAM, users()) as broker:
+        watcher = broker.enter("in_process", NOBODY)
+        watcher.subscribe("wills.*")
+        check(watcher.flush())
+        port = broker.server.port("MQTT clients")
+        left, revoked = (Device(port, name, will=Message(f"wills/{name}", b"x"), **LOGIN) for name in ("left", "revoked"))
+        left.close()
+        wait_until(lambda: watcher.has_received("wills.left"))
+        broker.reload({"authorization": {"users": []}})
+        equal(revoked.read(), None)
+        broker.reload(users())
+        Device(port, "later", will=Message("wills/later", b"x"), **LOGIN).close()
+        wait_until(lambda: watcher.has_received("wills.later"))
+        check(not watcher.has_received("wills.revoked"))
 
 
 # By the block: the ways that it guards.

@@ -272,7 +272,8 @@ void MqttConnection::publish_will() {
   const HeldMessage held = will->message(unix_time_ms());
   const HeldMessage* const other = mapped(held.message, held.slab);
   const proto::Message& named = other == nullptr ? held.message : other->message;
-  if (admission_.by_settings() && !reactor_.settings().users.empty()) will->user = details().user;
+  if (admission_.by_settings() && reactor_.settings().lists_users(kMqttTcp))
+    will->user = details().user;
   will->proof = details().proof;
   will->identity = details().identity;
   // The connection may be closing because its login was withdrawn.

@@ -59,7 +59,7 @@ std::optional<PermissionsRef> configured_permissions(const Settings& settings,
     const MqttLogin& rules = *mqtt_login_of(options, way);
     templates = rights_of_name(settings, rules, login.user);
     own_account = rules.account;
-  } else if (!settings.users.empty()) {
+  } else if (settings.lists_users(way)) {
     if (names.user.empty()) names.user = settings.no_auth_user(way);
     const User* const user = settings.users.find_login(names.user);
     if (user == nullptr) return std::nullopt;

@@ -25,7 +25,7 @@ bool WillMessage::is_allowed(Reactor& reactor, const Account& account, std::stri
     const Result<LoginProof::Rights> rights = proof->rights(now);
     return rights && (rights.value() == nullptr || rights.value()->may_publish(to));
   }
-  if (user.empty() || now.users.empty()) return true;
+  if (user.empty() || !now.lists_users(kMqttTcp)) return true;
   const User* const author = now.users.find_login(user);
   if (author == nullptr || &reactor.broker().accounts.get(author->account) != &account)
     return false;
