@@ -1,12 +1,14 @@
 #include "server/process/import_store.h"
 
 #include <algorithm>
+#include <cerrno>
 #include <cstdio>
 #include <filesystem>
 #include <system_error>
 #include <utility>
 
 #include "jetstream/storage.h"
+#include "jetstream/store/disk/disk_vfs.h"
 #include "jetstream/store/disk/memory_vfs.h"
 #include "pipit/server.h"
 #include "protocol/to_size.h"
@@ -98,6 +100,12 @@ int import_store(const std::string& program, const ImportSource& source, Options
   const auto fallback = choose_default_store(options.jetstream);
   if (!fallback) return fail(fallback.error().text);
   if (options.jetstream.store_dir.empty()) options.jetstream.store_dir = fallback.value().dir;
+  const std::string store =
+      js::Storage::store_folder(find_jetstream_folder(options.jetstream.store_dir));
+  // A start would wait for the lock, and this command shows no log meanwhile.
+  if (const auto locked = js::store::DiskVfs::open_directory(store);
+      !locked && locked.error().sys_errno == EWOULDBLOCK)
+    return fail(locked.error().text + "; stop that broker first");
   const auto server = Server::create(options);
   if (!server) return fail(server.error().text);
   Server::Impl::broker_of(*server.value()).imports_store = true;
@@ -125,8 +133,6 @@ int import_store(const std::string& program, const ImportSource& source, Options
   }
   server.value()->stop();
   if (taken == streams.size()) {
-    const std::string store =
-        js::Storage::store_folder(find_jetstream_folder(options.jetstream.store_dir));
     if (const auto written = write_import_record(store, streams); !written)
       std::fprintf(stderr, "%s: %s\n", program.c_str(), written.error().text.c_str());
   }
