@@ -115,10 +115,12 @@ std::string destination_error(const MessageSender& sender, const proto::Message&
     return forbidden.empty() ? forbidden : error_for_destination(message.subject, forbidden);
   }
   if (found == message.reply) return proto::err::reply_violation(found) + kDestinationRemedy;
-  const bool is_rollup = proto::lowered(found).find("nats-rollup") != std::string::npos;
+  const std::string line = proto::lowered(found);
+  const char* remedy = kDestinationRemedy;
+  if (line.starts_with("nats-rollup")) remedy = ": purge the bucket's stream instead";
+  if (line.starts_with("nats-schedule-source")) remedy = ": allow the user to subscribe to it";
   return proto::err::publish_violation(message.subject) + " with the header " +
-         proto::quoted(proto::abridged(found)) +
-         (is_rollup ? ": purge the bucket's stream instead" : kDestinationRemedy);
+         proto::quoted(proto::abridged(found)) + remedy;
 }
 
 }  // namespace pipit

@@ -163,8 +163,7 @@ bool MessageSender::forbids(const proto::LenientHeaders& line, std::string_view 
   if (value.empty()) return false;
   // Other streams allow rollups only if their operator has chosen so.
   if (line.is(kRollupHeader)) return proto::lowered(value) == "all" && is_bucket_subject(subject);
-  if (line.is(kScheduleSourceHeader))
-    return !rights->may_read(value) && !rights->may_publish(value);
+  if (line.is(kScheduleSourceHeader)) return !rights->may_read(value);
   return std::ranges::any_of(proto::kDestinationHeaders,
                              [&line](std::string_view name) { return line.is(name); }) &&
          !may_reply_to(value);

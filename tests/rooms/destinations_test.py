@@ -108,7 +108,7 @@ def test_headers_that_affect_other_subjects():
         for subject, name, value, is_allowed in (
             ("$KV.shared.ann", b"Nats-Rollup", b"all", False), ("$KV.shared.ann", b"Nats-Rollup", b"sub", True),
             ("tasks.ann.a", b"Nats-Rollup", b"all", True), ("tasks.ann.a", b"Nats-Schedule-Source", b"tasks.admin", False),
-            ("tasks.ann.a", b"Nats-Schedule-Source", b"news", True), ("tasks.ann.a", b"Nats-Schedule-Source", b"tasks.ann.b", True),
+            ("tasks.ann.a", b"Nats-Schedule-Source", b"news", True), ("tasks.ann.a", b"Nats-Schedule-Source", b"tasks.ann.b", False),
         ):
             error = ann.error_of(subject, headers=header_block([(name, value)]))
             check(not error if is_allowed else name.decode() in error, subject, name, value, error)
