@@ -44,8 +44,6 @@ template <class T>
 struct JsonField {
   std::string_view name;
   void (*read)(JsonReader&, T&);
-  // The Go struct that is embedded in the outer one and holds the field.
-  std::string_view embedded = {};
 };
 
 template <class T>

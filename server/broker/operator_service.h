@@ -1,5 +1,6 @@
 // OperatorService: the interface of operator mode, in which JWTs define the accounts. Any thread.
 #pragma once
+#include <cstdint>
 #include <functional>
 #include <map>
 #include <optional>
@@ -18,6 +19,12 @@ struct AccountJwt {
   bool has_expired = false;
 };
 
+struct OperatorValidity {
+  std::string key;
+  int64_t issued_at = 0, expires = 0;  // Unix seconds; 0: not set
+  std::string fault;                   // empty: its JWT is valid now
+};
+
 class OperatorService {
  public:
   virtual ~OperatorService() = default;
@@ -25,6 +32,8 @@ class OperatorService {
   // Both return nothing if no JWT of this account was needed so far. The name may be empty.
   virtual std::optional<std::string> name_in_jwt(const std::string& account) const = 0;
   virtual std::optional<AccountJwt> jwt_of(const std::string& account) const = 0;
+  // Empty if the operators are given by their keys.
+  virtual std::vector<OperatorValidity> validities() const = 0;
   // Asks the resolver for an account that the server needs before any of its users connects.
   virtual void fetch(const std::string& account) = 0;
   // A link of the system account to a hub has begun: asks for the JWTs that have changed meanwhile.

@@ -1,6 +1,7 @@
 #include "server/config/config_operator.h"
 
 #include <cstdint>
+#include <set>
 #include <string>
 #include <utility>
 #include <vector>
@@ -149,17 +150,23 @@ void read_operator_key(std::string_view key, const ConfigValue& v, ConfigOrigins
 void complete_operators(ConfigOrigins& origins) {
   Options& options = origins.options;
   OperatorOptions& o = options.operators;
-  if (o.jwts.size() != 1) return;
-  const Result<jwt::OperatorClaims> decoded = jwt::decode_operator(o.jwts[0]);
-  if (!decoded) return;
+  if (o.jwts.empty()) return;
+  std::set<std::string> system_accounts;
+  std::string url;
+  for (const std::string& token : o.jwts) {
+    const Result<jwt::OperatorClaims> decoded = jwt::decode_operator(token);
+    if (!decoded) return;
+    if (!decoded.value().system_account.empty())
+      system_accounts.insert(decoded.value().system_account);
+    if (o.jwts.size() == 1) url = decoded.value().account_server_url;
+  }
   ConfigPosition at;
   for (const ConfigOrigins::Noted& each : origins.noted)
     if (each.field == &o.jwts) at = each.at;
   if (options.system_account.empty()) {
-    options.system_account = decoded.value().system_account;
+    if (system_accounts.size() == 1) options.system_account = *system_accounts.begin();
     origins.noted.push_back({&options.system_account, at});
   }
-  const std::string& url = decoded.value().account_server_url;
   if (o.resolver.type != ResolverOptions::Type::none || !url.starts_with("http")) return;
   o.resolver.type = ResolverOptions::Type::url;
   o.resolver.url = url + "/accounts";

@@ -150,6 +150,10 @@ std::string unreloadable(const Options& was, const Options& now) {
   };
   const auto compare = [&](const auto& field) {
     add_refused(refused, {}, field.name, was.*field.member, now.*field.member, field.on_reload);
+    // The part `tokens` decides whether other JWTs only renew the same operators.
+    if (was.operators.jwts.size() == now.operators.jwts.size())
+      std::erase_if(refused,
+                    [](const RefusedField& each) { return each.path == "operators.jwts"; });
     if (refused.empty()) return;
     const auto& before = spokesman(was.*field.member);
     const auto& after = spokesman(now.*field.member);

@@ -7,6 +7,7 @@
 #include "pipit/server.h"
 #include "pipit_config.h"
 #include "server/parts/jetstream/setup/configured_streams.h"
+#include "server/parts/tokens/jwt/operator_validity.h"
 #include "server/server_part.h"
 
 namespace pipit {
@@ -62,6 +63,11 @@ void validate(const Options& options, ConfigFaults& faults) {
 
 Result<void> check_declared_streams(const Options& options) {
   if (PIPIT_JETSTREAM) return check_configured_streams(options, nullptr);
+  return {};
+}
+
+Result<void> check_renewed_operators(const Options& running, const Options& fresh) {
+  if (PIPIT_TOKENS && PIPIT_NKEYS) return jwt::check_operators_reload(running, fresh);
   return {};
 }
 

@@ -13,5 +13,7 @@ PartList built_parts();
 void validate(const Options& options, ConfigFaults& faults);
 // For valid options: check_configured_streams() with an empty store.
 Result<void> check_declared_streams(const Options& options);
+// For valid options that unreloadable() accepts: jwt::check_operators_reload().
+Result<void> check_renewed_operators(const Options& running, const Options& fresh);
 
 }  // namespace pipit

@@ -92,7 +92,7 @@ Result<void> check_reload(const Flags& flags, const Options& running) {
   PIPIT_TRY(check_declared_streams(fresh));
   if (std::string fault = unreloadable(running, fresh); !fault.empty())
     return Error{Errc::invalid_argument, 0, kWhere, std::move(fault)};
-  return {};
+  return check_renewed_operators(running, fresh);
 }
 
 }  // namespace pipit

@@ -195,6 +195,32 @@ def case_an_expired_operator_admits_nobody():
             check(code == 1 and f'server.conf:2:1: trusted operator "{OPERATOR.public}" JWT {cause}' in log, log)
 
 
+def case_a_reload_renews_an_expired_operator():
+    accounts = {WREN: account_jwt(OPERATOR, WREN)}
+    with contextlib.ExitStack() as stack:
+        server, admin, _ = expiring_server(stack, accounts)
+        status, _, body = server.get("/healthz?operators-valid=true")
+        check(status == 503 and "JWT expired at" in json.loads(body)["error"], status, body)
+        equal(server.get("/healthz")[0], 200)
+        server.wait_log(rf"Health: .*The JWT of the operator {OPERATOR.public} has expired")
+        reload(server, config(accounts, operator=jwt("operator", OPERATOR, OPERATOR.public, exp=1)) + MONITOR)
+        server.wait_log("Failed to reload .* JWT expired at 1970")
+        renewed = jwt("operator", OPERATOR, OPERATOR.public, exp=2**32)
+        reload(server, config(accounts, operator=renewed) + MONITOR)
+        server.wait_log("Reloaded server configuration")
+        equal([answer(server, user_jwt(WREN, JOE)), server.get("/healthz?operators-valid=true")[0]], ["PONG", 200])
+        equal(server.json("/varz")["trusted_operators_jwt"], [renewed])
+        admin.flush()
+
+
+def case_several_operators_may_name_one_system_account():
+    tokens = [jwt("operator", each, each.public, {"system_account": SYSTEM.public}) for each in (OPERATOR, OPERATOR_KEY)]
+    text = f"{HEAD}{MONITOR}operators: [ {', '.join(tokens)} ]\nresolver: {DIRECTORY}\nallowed_algorithms: Ed25519\n"
+    with ServerProcess(PIPIT, config=text) as server:
+        varz = server.ready().json("/varz")
+        equal([varz["system_account"], varz["allowed_algorithms"]], [SYSTEM.public, ["ed25519", "ed25519-nkey"]])
+
+
 def case_post_quantum_credentials_are_refused_with_the_cause():
     """The keys and signatures have the prefix and the sizes of ML-DSA-44."""
     refused = "-ERR 'Authorization Violation: post-quantum credentials are not supported; use Ed25519 keys'"

@@ -39,7 +39,7 @@ FIELDS = {
 # Of nats-server 2.9 the fields that came later are not asked for.
 NEWER = {"config_digest", "in_client_bytes", "in_client_msgs", "out_client_bytes", "out_client_msgs",
          "slow_consumer_stats", "stale_connection_stats", "stale_connections", "stalled_clients",
-         "name_tag", "account_tag", "disk_io_wait_stats"}
+         "name_tag", "account_tag", "disk_io_wait_stats", "max_connect_line", "key_algorithms"}
 NEWER_SUBSZ = {"server_id", "now", "total", "offset", "limit"}
 
 SORTS = ("cid", "start", "subs", "pending", "msgs_to", "msgs_from", "bytes_to", "bytes_from", "last",
@@ -58,9 +58,9 @@ BAD = [
     "/connz?state=Half%20Open", "/subsz?subs=x", "/subsz?offset=x", "/subsz?limit=x",
     "/subsz?subs=1&test=foo.*", "/subsz?subs=1&test=foo..bar", "/subsz?test=%3E",
     "/healthz?js-enabled-only=x", "/healthz?js-server-only=2", "/healthz?details=x",
-    "/healthz?leaf-remotes-connected=x", "/raftz",
+    "/healthz?leaf-remotes-connected=x", "/healthz?operators-valid=x", "/raftz",
 ]
-BAD_SINCE_2_15 = {"/healthz?leaf-remotes-connected=x", "/raftz"}
+BAD_SINCE_2_15 = {"/healthz?leaf-remotes-connected=x", "/healthz?operators-valid=x", "/raftz"}
 # 2.9 says less here.
 BAD_2_9 = {"/healthz?js-enabled-only=x", "/healthz?js-server-only=2", "/healthz?details=x",
            "/connz?sort=stop", "/connz?sort=reason&state=any"}
@@ -71,7 +71,7 @@ GOOD = [
     "/connz?acc=nobody", "/connz?mqtt_client=x", "/connz?offset=1&limit=1", "/connz?offset=2&limit=5&state=any",
     "/subsz?limit=1&subs=1", "/subsz?acc=nobody&subs=1", "/subsz?test=none.such&subs=1",
     "/healthz", "/healthz?leaf-remotes-connected=1", "/healthz?leaf-remotes-connected=0&details=1",
-    "/healthz?details=1", "/healthz?js-enabled-only=0", "/healthz?stream=S",
+    "/healthz?operators-valid=1", "/healthz?details=1", "/healthz?js-enabled-only=0", "/healthz?stream=S",
     "/healthz?consumer=c&details=1", "/healthz?account=nobody&stream=S&consumer=c",
 ]
 
@@ -200,7 +200,8 @@ def same_varz_values(pair):
         # Their order too, for who reads them.
         order = [name for name in theirs if name in ours]
         equal(order, [name for name in ours if name in theirs])
-        equal(theirs["config_digest"], ours["config_digest"])
+        for field in ("config_digest", "max_connect_line", "key_algorithms"):
+            equal(theirs[field], ours[field], field)
 
 
 def same_connections(pair):

@@ -1,5 +1,6 @@
 #include "server/parts/monitor/health.h"
 
+#include <algorithm>
 #include <utility>
 #include <vector>
 
@@ -7,6 +8,7 @@
 #include "protocol/json_writer.h"
 #include "protocol/quote.h"
 #include "server/broker/broker.h"
+#include "server/broker/operator_service.h"
 #include "server/parts/monitor/hang_watch.h"
 #include "server/parts/monitor/health_reasons.h"
 #include "server/parts/monitor/monitor_accounts.h"
@@ -102,6 +104,15 @@ Health health_of(const StatusSources& sources, const MonitorQuery& query) {
     for (const std::string& lost : sources.lost_remotes())
       troubles.push_back({.kind = "CONNECTION", .text = lost, .unavailable = true});
     if (!troubles.empty()) return answer_all(503, troubles);
+  }
+  // This check is optional, because a restart does not help.
+  if (query.operators_valid && broker.operators != nullptr) {
+    const std::vector<OperatorValidity> all = broker.operators->validities();
+    if (!all.empty() &&
+        std::ranges::none_of(all, [](const auto& one) { return one.fault.empty(); }))
+      return answer(503, {.kind = "CONNECTION",
+                          .text = std::ranges::max(all, {}, &OperatorValidity::expires).fault,
+                          .unavailable = true});
   }
   const Health ok{200, "{\"status\":\"ok\"}"};
   // A server whose disk is full has to be reached by those who make room.

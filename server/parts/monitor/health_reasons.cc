@@ -12,6 +12,7 @@
 #include "protocol/figure_text.h"
 #include "protocol/rfc3339.h"
 #include "server/broker/broker.h"
+#include "server/broker/operator_service.h"
 #include "server/ingress/listener.h"
 #include "server/ingress/protected_mode.h"
 #include "server/parts/monitor/job_reasons.h"
@@ -532,6 +533,28 @@ void check_start(const Incidents& incidents, std::vector<HealthReason>& reasons)
   }
 }
 
+// Warns as early as for a certificate: see CertificateExpiry.
+void judge_operators(const OperatorService& operators, const HealthFigures& now,
+                     std::vector<HealthReason>& reasons) {
+  for (const OperatorValidity& each : operators.validities()) {
+    if (each.expires <= 0) continue;
+    const int64_t lifetime = each.expires - std::clamp<int64_t>(each.issued_at, 0, each.expires);
+    const int64_t warning = each.expires - std::min(lifetime / 4, 14 * proto::kSecondsADay);
+    if (now.now_ns / kNsPerSecond < warning) continue;
+    const std::string which = "The JWT of the operator " + each.key;
+    const int64_t left_ns = proto::Timestamp{each.expires}.unix_ns() - now.now_ns;
+    const bool over = left_ns <= 0;
+    HealthReason reason{over ? HealthKind::certificate_ended : HealthKind::certificate,
+                        which + (over ? " has expired" : " expires soon"),
+                        {},
+                        {}};
+    reason.what = over ? reason.text : which + " expires in " + span_text(left_ns);
+    reason.more = over ? "Its users cannot log in." : "From then on its users cannot log in.";
+    reason.todo = "Renew the JWT, then reload the server (pipit --signal reload).";
+    reasons.push_back(std::move(reason));
+  }
+}
+
 void judge_configuration(const Listeners& listeners, const HealthFigures& now,
                          std::vector<HealthReason>& reasons) {
   std::string reported;
@@ -661,6 +684,7 @@ std::vector<HealthReason> judge_health(const Broker& broker, const Listeners& li
     broker.streams->add_import_reasons(reasons);
     broker.streams->add_fault_reasons(figures.now_ns, reasons);
   }
+  if (broker.operators != nullptr) judge_operators(*broker.operators, figures, reasons);
   judge_configuration(listeners, figures, reasons);
   std::ranges::stable_sort(reasons, {}, &HealthReason::kind);
   return reasons;

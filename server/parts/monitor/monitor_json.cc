@@ -6,6 +6,7 @@
 #include <utility>
 
 #include "pipit_config.h"
+#include "protocol/ascii.h"
 #include "protocol/base64.h"
 #include "protocol/document_writer.h"
 #include "protocol/go_duration.h"
@@ -18,6 +19,7 @@
 #include "server/broker/broker.h"
 #include "server/broker/interfaces/session_reports.h"
 #include "server/broker/link_id.h"
+#include "server/config/config.h"
 #include "server/config/leaf_url.h"
 #include "server/files/process_usage.h"
 #include "server/ingress/slow_devices.h"
@@ -247,6 +249,24 @@ void keep_latest(std::vector<const ConnectionSnapshot*>& closed, size_t max) {
   closed.resize(max);
 }
 
+// `allowed` is shown as it takes effect: "ed25519" includes "ed25519-nkey".
+void write_algorithms(DocumentWriter& w, const std::vector<std::string>& allowed) {
+  std::vector<std::string> names;
+  const auto has = [&names](std::string_view name) {
+    return std::ranges::find(names, name) != names.end();
+  };
+  for (const std::string& each : allowed)
+    if (std::string name = each.starts_with("ML-") ? each : proto::lowered(each); !has(name))
+      names.push_back(std::move(name));
+  if (has("ed25519") && !has("ed25519-nkey")) names.emplace_back("ed25519-nkey");
+  if (!names.empty()) {
+    w.key("allowed_algorithms").begin_array();
+    for (const std::string& name : names) w.value(name);
+    w.end_array();
+  }
+  w.key("key_algorithms").begin_array().value("ed25519").end_array();
+}
+
 }  // namespace
 
 void write_by_kind(proto::DocumentWriter& w, uint64_t all, uint64_t links) {
@@ -348,6 +368,7 @@ void write_varz(DocumentWriter& w, const MonitorInput& in) {
   w.field("http_base_path", o.http_base_path);
   w.field("https_port", o.https_port != 0 ? in.status.monitor_port : 0);
   w.field("auth_timeout", seconds(kNatsTcp)).field("max_control_line", o.max_control_line);
+  w.field("max_connect_line", connect_line_limit(o));
   w.field("max_payload", o.max_payload).field("max_pending", o.max_pending);
   w.key("cluster").begin_object();
   optional_field(w, "name", o.cluster_name);
@@ -416,7 +437,6 @@ void write_varz(DocumentWriter& w, const MonitorInput& in) {
     for (const auto& [key, value] : o.server_metadata) w.field(key, value);
     w.end_object();
   }
-  w.field("system_account", settings->system_account());
   if (!o.operators.jwts.empty()) {
     w.key("trusted_operators_jwt").begin_array();
     for (const std::string& jwt : o.operators.jwts) w.value(jwt);
@@ -427,6 +447,8 @@ void write_varz(DocumentWriter& w, const MonitorInput& in) {
     }
     w.end_array();
   }
+  write_algorithms(w, o.allowed_algorithms);
+  w.field("system_account", settings->system_account());
   if (const uint64_t fails = Logins::of(broker).pinned_account_fails; fails > 0)
     w.field("pinned_account_fails", fails);
   write_by_kind(w.key("slow_consumer_stats"), t.slow, t.slow_links);

@@ -186,6 +186,7 @@ std::optional<MonitorQuery> parse_monitor_query(MonitorPage page, std::string_vi
       q.server_only = read.boolean("js-server-only");
       read.boolean("js-meta-only");  // there is no such thing
       q.leaf_remotes = read.boolean("leaf-remotes-connected");
+      q.operators_valid = read.boolean("operators-valid");
       q.details = read.boolean("details");
       break;
   }

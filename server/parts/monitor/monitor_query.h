@@ -41,6 +41,7 @@ struct MonitorQuery {
   std::string stream, consumer;  // of healthz, as what follows
   bool details = false;
   bool leaf_remotes = false;               // they are to be connected
+  bool operators_valid = false;            // at least one operator has to be valid
   bool unused = false;                     // of accstatz: accounts without clients, too
   std::vector<std::string> only_accounts;  // of accstatz; none: all
   bool server_only = false;                // not what single accounts have

@@ -14,72 +14,63 @@ using Field = proto::JsonField<O>;
 template <size_t N>
 using Fields = const Field (&)[N];
 
-constexpr std::string_view kFilter = "EventFilterOptions";
-constexpr Field kOfFilter[] = {
-    {"server_name", [](Json& json, O& o) { json.read(o.server_name); }, kFilter},
-    {"cluster", [](Json& json, O& o) { json.read(o.cluster); }, kFilter},
-    {"host", [](Json& json, O& o) { json.read(o.host); }, kFilter},
-    {"exact_match", [](Json& json, O& o) { json.read(o.exact_match); }, kFilter},
-    {"tags", [](Json& json, O& o) { json.read(o.tags); }, kFilter},
-    {"domain", [](Json& json, O& o) { json.read(o.domain); }, kFilter}};
+constexpr Field kOfFilter[] = {{"server_name", [](Json& json, O& o) { json.read(o.server_name); }},
+                               {"cluster", [](Json& json, O& o) { json.read(o.cluster); }},
+                               {"host", [](Json& json, O& o) { json.read(o.host); }},
+                               {"exact_match", [](Json& json, O& o) { json.read(o.exact_match); }},
+                               {"tags", [](Json& json, O& o) { json.read(o.tags); }},
+                               {"domain", [](Json& json, O& o) { json.read(o.domain); }}};
 
-constexpr std::string_view kConnz = "ConnzOptions";
 constexpr Field kOfConnz[] = {
-    {"sort", [](Json& json, O& o) { json.read(o.query.sort); }, kConnz},
-    {"auth", [](Json& json, O& o) { json.read(o.query.auth); }, kConnz},
-    {"subscriptions", [](Json& json, O& o) { json.read(o.query.subs); }, kConnz},
-    {"subscriptions_detail", [](Json& json, O& o) { json.read(o.query.subs_detail); }, kConnz},
-    {"offset", [](Json& json, O& o) { json.read(o.query.offset, "int"); }, kConnz},
-    {"limit", [](Json& json, O& o) { json.read(o.query.limit, "int"); }, kConnz},
-    {"cid", [](Json& json, O& o) { json.read(o.query.cid); }, kConnz},
-    {"mqtt_client", [](Json& json, O& o) { json.read(o.query.mqtt_client); }, kConnz},
-    {"state", [](Json& json, O& o) { json.read(o.state, "server.ConnState"); }, kConnz},
-    {"user", [](Json& json, O& o) { json.read(o.query.user); }, kConnz},
-    {"acc", [](Json& json, O& o) { json.read(o.query.account); }, kConnz},
-    {"filter_subject", [](Json& json, O& o) { json.read(o.query.filter_subject); }, kConnz}};
+    {"sort", [](Json& json, O& o) { json.read(o.query.sort); }},
+    {"auth", [](Json& json, O& o) { json.read(o.query.auth); }},
+    {"subscriptions", [](Json& json, O& o) { json.read(o.query.subs); }},
+    {"subscriptions_detail", [](Json& json, O& o) { json.read(o.query.subs_detail); }},
+    {"offset", [](Json& json, O& o) { json.read(o.query.offset, "int"); }},
+    {"limit", [](Json& json, O& o) { json.read(o.query.limit, "int"); }},
+    {"cid", [](Json& json, O& o) { json.read(o.query.cid); }},
+    {"mqtt_client", [](Json& json, O& o) { json.read(o.query.mqtt_client); }},
+    {"state", [](Json& json, O& o) { json.read(o.state, "server.ConnState"); }},
+    {"user", [](Json& json, O& o) { json.read(o.query.user); }},
+    {"acc", [](Json& json, O& o) { json.read(o.query.account); }},
+    {"filter_subject", [](Json& json, O& o) { json.read(o.query.filter_subject); }}};
 
-constexpr std::string_view kSubsz = "SubszOptions";
 constexpr Field kOfSubsz[] = {
-    {"offset", [](Json& json, O& o) { json.read(o.query.offset, "int"); }, kSubsz},
-    {"limit", [](Json& json, O& o) { json.read(o.query.limit, "int"); }, kSubsz},
-    {"subscriptions", [](Json& json, O& o) { json.read(o.query.subs); }, kSubsz},
-    {"account", [](Json& json, O& o) { json.read(o.query.account); }, kSubsz},
-    {"test", [](Json& json, O& o) { json.read(o.query.test); }, kSubsz}};
+    {"offset", [](Json& json, O& o) { json.read(o.query.offset, "int"); }},
+    {"limit", [](Json& json, O& o) { json.read(o.query.limit, "int"); }},
+    {"subscriptions", [](Json& json, O& o) { json.read(o.query.subs); }},
+    {"account", [](Json& json, O& o) { json.read(o.query.account); }},
+    {"test", [](Json& json, O& o) { json.read(o.query.test); }}};
 
-constexpr std::string_view kJsz = "JSzOptions";
 constexpr Field kOfJsz[] = {
-    {"account", [](Json& json, O& o) { json.read(o.query.account); }, kJsz},
-    {"accounts", [](Json& json, O& o) { json.read(o.query.accounts); }, kJsz},
-    {"streams", [](Json& json, O& o) { json.read(o.query.streams); }, kJsz},
-    {"consumer", [](Json& json, O& o) { json.read(o.query.consumers); }, kJsz},
-    {"direct_consumer", [](Json& json, O& o) { json.read(o.query.direct_consumers); }, kJsz},
-    {"config", [](Json& json, O& o) { json.read(o.query.config); }, kJsz},
-    {"raft", [](Json& json, O& o) { json.read(o.query.raft); }, kJsz},
-    {"offset", [](Json& json, O& o) { json.read(o.query.offset, "int"); }, kJsz},
-    {"limit", [](Json& json, O& o) { json.read(o.query.limit, "int"); }, kJsz}};
+    {"account", [](Json& json, O& o) { json.read(o.query.account); }},
+    {"accounts", [](Json& json, O& o) { json.read(o.query.accounts); }},
+    {"streams", [](Json& json, O& o) { json.read(o.query.streams); }},
+    {"consumer", [](Json& json, O& o) { json.read(o.query.consumers); }},
+    {"direct_consumer", [](Json& json, O& o) { json.read(o.query.direct_consumers); }},
+    {"config", [](Json& json, O& o) { json.read(o.query.config); }},
+    {"raft", [](Json& json, O& o) { json.read(o.query.raft); }},
+    {"offset", [](Json& json, O& o) { json.read(o.query.offset, "int"); }},
+    {"limit", [](Json& json, O& o) { json.read(o.query.limit, "int"); }}};
 
-constexpr std::string_view kHealthz = "HealthzOptions";
 constexpr Field kOfHealthz[] = {
-    {"js-server-only", [](Json& json, O& o) { json.read(o.query.server_only); }, kHealthz},
-    {"js-enabled-only", [](Json& json, O& o) { json.read(o.query.enabled_only); }, kHealthz},
-    {"js-enabled", [](Json& json, O& o) { json.read(o.query.enabled_only); }, kHealthz},
-    {"leaf-remotes-connected", [](Json& json, O& o) { json.read(o.query.leaf_remotes); }, kHealthz},
-    {"account", [](Json& json, O& o) { json.read(o.query.account); }, kHealthz},
-    {"stream", [](Json& json, O& o) { json.read(o.query.stream); }, kHealthz},
-    {"consumer", [](Json& json, O& o) { json.read(o.query.consumer); }, kHealthz},
-    {"details", [](Json& json, O& o) { json.read(o.query.details); }, kHealthz}};
+    {"js-server-only", [](Json& json, O& o) { json.read(o.query.server_only); }},
+    {"js-enabled-only", [](Json& json, O& o) { json.read(o.query.enabled_only); }},
+    {"js-enabled", [](Json& json, O& o) { json.read(o.query.enabled_only); }},
+    {"leaf-remotes-connected", [](Json& json, O& o) { json.read(o.query.leaf_remotes); }},
+    {"operators-valid", [](Json& json, O& o) { json.read(o.query.operators_valid); }},
+    {"account", [](Json& json, O& o) { json.read(o.query.account); }},
+    {"stream", [](Json& json, O& o) { json.read(o.query.stream); }},
+    {"consumer", [](Json& json, O& o) { json.read(o.query.consumer); }},
+    {"details", [](Json& json, O& o) { json.read(o.query.details); }}};
 
-constexpr std::string_view kLeafz = "LeafzOptions";
-constexpr Field kOfLeafz[] = {
-    {"subscriptions", [](Json& json, O& o) { json.read(o.query.subs); }, kLeafz},
-    {"account", [](Json& json, O& o) { json.read(o.query.account); }, kLeafz}};
+constexpr Field kOfLeafz[] = {{"subscriptions", [](Json& json, O& o) { json.read(o.query.subs); }},
+                              {"account", [](Json& json, O& o) { json.read(o.query.account); }}};
 
-constexpr Field kOfAccountz[] = {
-    {"account", [](Json& json, O& o) { json.read(o.query.account); }, "AccountzOptions"}};
-constexpr std::string_view kAccstatz = "AccountStatzOptions";
+constexpr Field kOfAccountz[] = {{"account", [](Json& json, O& o) { json.read(o.query.account); }}};
 constexpr Field kOfAccstatz[] = {
-    {"accounts", [](Json& json, O& o) { json.read(o.query.only_accounts); }, kAccstatz},
-    {"include_unused", [](Json& json, O& o) { json.read(o.query.unused); }, kAccstatz}};
+    {"accounts", [](Json& json, O& o) { json.read(o.query.only_accounts); }},
+    {"include_unused", [](Json& json, O& o) { json.read(o.query.unused); }}};
 constexpr Field kOfClient[] = {{"cid", [](Json& json, O& o) { json.read(o.cid); }}};
 
 template <size_t N>

@@ -114,6 +114,10 @@ class ClaimAccounts {
                                std::string_view subject, std::string_view token, bool stream) const;
 
   const Trust& trust() const { return trust_; }
+  std::vector<OperatorClaims> operators() const {
+    const std::lock_guard lock(mutex_);
+    return operators_;
+  }
   // [any thread] Takes the validity periods of the operators' JWTs after a reload.
   void renew_operators(const OperatorOptions& options);
   // [any thread] Empty, or why no operator that trusts the signer of `account` is valid now.

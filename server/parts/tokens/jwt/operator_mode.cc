@@ -124,6 +124,14 @@ std::optional<AccountJwt> OperatorMode::jwt_of(const std::string& account) const
                     jwt::has_ended(known->claims, net::unix_clock_ns() / kNsPerSecond)};
 }
 
+std::vector<OperatorValidity> OperatorMode::validities() const {
+  std::vector<OperatorValidity> all;
+  for (const jwt::OperatorClaims& each : claims_.operators())
+    all.push_back({each.claims.subject, each.claims.issued_at, each.claims.expires,
+                   jwt::validity_fault(each, jwt::unix_seconds())});
+  return all;
+}
+
 void OperatorMode::fetch(const std::string& account) {
   claims_.find(account, [](const auto&) {});
 }

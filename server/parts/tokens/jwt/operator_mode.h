@@ -6,6 +6,7 @@
 #include <memory>
 #include <optional>
 #include <string>
+#include <vector>
 
 #include "pipit/result.h"
 #include "server/broker/broker.h"
@@ -27,6 +28,7 @@ class OperatorMode final : public OperatorService {
   // OperatorService
   std::optional<std::string> name_in_jwt(const std::string& account) const override;
   std::optional<AccountJwt> jwt_of(const std::string& account) const override;
+  std::vector<OperatorValidity> validities() const override;
   void fetch(const std::string& account) override;
   void catch_up_with_hub() override;
   void await_jetstream_by(std::function<void(std::function<void()>)> wait) override;
