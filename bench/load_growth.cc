@@ -90,8 +90,7 @@ bool run_bucket(const Plan& plan, const Target& target, Report& report) {
              R"("discard":"new","max_msgs_per_subject":1})");
   const auto key = [](uint64_t number) { return "$KV.LOAD.device." + std::to_string(number); };
   const auto put = [&](uint32_t first, uint32_t count) {
-    client.ask(
-        count, [&](uint32_t i) { return key(first + i); }, kValue, "\"seq\"");
+    client.ask(count, [&](uint32_t i) { return key(first + i); }, kValue, "\"seq\"");
   };
   put(0, plan.count);
   report_cost(report, "put_us", target.pid, operations, [&] { put(plan.count, operations); });

@@ -176,8 +176,8 @@ std::optional<Timestamp> TimeParser::run() {
 }  // namespace
 
 int64_t days_from_civil(int64_t year, int64_t month, int64_t day) {
-  const std::chrono::sys_days date = std::chrono::year(static_cast<int>(year)) /
-                                     static_cast<int>(month) / static_cast<int>(day);
+  const std::chrono::sys_days date =
+      std::chrono::year(static_cast<int>(year)) / static_cast<int>(month) / static_cast<int>(day);
   return date.time_since_epoch().count();
 }
 

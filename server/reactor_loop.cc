@@ -18,8 +18,7 @@ ReactorLoop::ReactorLoop(Broker& broker, const Listeners& listeners, uint16_t in
     : broker_(broker),
       loop_(host),
       ingress_(&listeners),
-      reactor_(
-          broker, index, reactors, [this] { wake(); }, &net::Loop::now_ns) {
+      reactor_(broker, index, reactors, [this] { wake(); }, &net::Loop::now_ns) {
   InprocClients::add_to(reactor_);
   ingress_.serve(Protocol::nats, &Connection::accept);
   if (loop_.status() != 0) return;

@@ -189,10 +189,9 @@ Result<void> Server::Impl::start() {
   if (state_ != State::bound)
     return Error{Errc::closed, 0, "Server::start", "the server was stopped"};
   state_ = State::running;
-  auto started = listeners_.start(loops_[0]->loop(), broker_,
-                                  [this](int fd, net::PeerAddress peer, WayIn way) {
-                                    place({fd, std::move(peer), way, {}});
-                                  });
+  auto started = listeners_.start(
+      loops_[0]->loop(), broker_,
+      [this](int fd, net::PeerAddress peer, WayIn way) { place({fd, std::move(peer), way, {}}); });
   if (started.ok()) started = start_parts(StartStep::before_threads);
   if (started.ok()) started = drive_->start();
   all_run_ = started.ok();

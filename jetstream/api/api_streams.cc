@@ -274,7 +274,8 @@ ApiOutcome Api::stream_purge(ApiCall& call) {
   call.state.awaited.add(purge(), stream->ack_when);
   pending_.set(call.state, kRemovesMessages);
   call.state.awaits_deletion = true;
-  call.state.then = [this, stream, count, saves = is_announced || (!all && count > 0), pattern = request.filter,
+  call.state.then = [this, stream, count, saves = is_announced || (!all && count > 0),
+                     pattern = request.filter,
                      committed_seq = before ? before.value().last_seq : 0](
                         ApiCall& next, const Result<void>& committed) -> ApiOutcome {
     if (!committed) return stream_error(JsErr::purge_failed, committed.error());

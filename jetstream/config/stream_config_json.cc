@@ -150,14 +150,14 @@ constexpr JsonField<StreamConfig> kConfigFields[] = {
 };
 
 // The fields of a struct that Outer embeds, as fields of Outer.
-template <class Outer, StreamConfig Outer::*Member, size_t... I>
+template <class Outer, StreamConfig Outer::* Member, size_t... I>
 constexpr std::array<JsonField<Outer>, sizeof...(I)> embed(std::index_sequence<I...>) {
   return {JsonField<Outer>{kConfigFields[I].name, [](JsonReader& json, Outer& outer) {
                              kConfigFields[I].read(json, outer.*Member);
                            }}...};
 }
 
-template <class Outer, StreamConfig Outer::*Member, size_t kOwn>
+template <class Outer, StreamConfig Outer::* Member, size_t kOwn>
 constexpr auto with_config_fields(const JsonField<Outer> (&own)[kOwn]) {
   constexpr size_t kCount = std::size(kConfigFields);
   std::array<JsonField<Outer>, kCount + kOwn> fields{};

@@ -23,8 +23,7 @@ std::string header_text(std::string_view text) {
   size_t size = std::min(text.size(), kTermTextBytes);
   while (size < text.size() && size + 3 > kTermTextBytes && (text[size] & 0xc0) == 0x80) --size;
   std::string kept(text.substr(0, size));
-  std::ranges::replace_if(
-      kept, [](unsigned char c) { return c < ' ' || c == 0x7f; }, ' ');
+  std::ranges::replace_if(kept, [](unsigned char c) { return c < ' ' || c == 0x7f; }, ' ');
   return kept;
 }
 

@@ -92,8 +92,7 @@ bool Consumers::await_advisories(Consumer& consumer, const std::vector<uint64_t>
       there.when_settled(same->setup().ack_when, same->under_way(), answer);
     });
   };
-  homes.post_behind(
-      there.home(), wait, [] {}, shard_.home());
+  homes.post_behind(there.home(), wait, [] {}, shard_.home());
   return true;
 }
 

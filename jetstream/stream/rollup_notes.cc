@@ -149,14 +149,14 @@ void RollupNotes::tend(const SetupRef& setup, Instant now) {
   if (unfinished_ == nullptr) {
     // The deletions must commit first. Otherwise a power failure could lose them, but keep the
     // removal of their notes. After any failure, even a later one, a new note may have reused `through`.
-    shard_.when_settled(
-        setup->ack_when, ticket_,
-        [&shard = shard_, setup, through = latest(*setup),
-         failures = shard_.known_failures()](CommitOutcome outcome) {
-          if (through != 0 && outcome == CommitOutcome::committed &&
-              shard.progress().failures() == failures)
-            (void)setup->store->remove(notes_of_rollups(*setup), {1, through}, false);
-        });
+    shard_.when_settled(setup->ack_when, ticket_,
+                        [&shard = shard_, setup, through = latest(*setup),
+                         failures = shard_.known_failures()](CommitOutcome outcome) {
+                          if (through != 0 && outcome == CommitOutcome::committed &&
+                              shard.progress().failures() == failures)
+                            (void)setup->store->remove(notes_of_rollups(*setup), {1, through},
+                                                       false);
+                        });
     return;
   }
   if (unfinished_->is_running) return;

@@ -41,8 +41,7 @@ Reason read_rest(Fields& in, PropertyPlace place, Reason& reason, Properties& pr
 std::string_view read_filter(Fields& in) {
   const std::string_view filter = in.binary();
   std::string plain(filter);
-  std::ranges::replace_if(
-      plain, [](char c) { return c >= '\t' && c <= '\r'; }, ' ');
+  std::ranges::replace_if(plain, [](char c) { return c >= '\t' && c <= '\r'; }, ' ');
   if (!is_text(plain)) in.fail();
   return filter;
 }

@@ -169,8 +169,7 @@ Result<Subscription> Consumption::begin_and_wait(const std::shared_ptr<ClientLin
   const PriorityScope priority(true);  // until consumer_created()
   auto subscription = begin(link, std::move(order), timeout, where);
   if (!subscription.ok()) return subscription;
-  auto result = link->wait(
-      time_until(deadline), [&] { return start->result.has_value(); }, where);
+  auto result = link->wait(time_until(deadline), [&] { return start->result.has_value(); }, where);
   if (!result.ok() && result.error().code == Errc::timeout) result = {};
   link->tell([&] {
     start->awaited = false;

@@ -158,7 +158,7 @@ void AuthorizationReader::account_users(const ConfigValue* given, const ConfigVa
 }
 
 ConfigReader::Table AuthorizationReader::table_of_users() {
-  const auto text_of = [this](std::string User::*field) {
+  const auto text_of = [this](std::string User::* field) {
     return [this, field](const ConfigValue& value) {
       if (expect(value, Type::string)) set(user_->*field, value.text, value.at);
     };
@@ -169,7 +169,7 @@ ConfigReader::Table AuthorizationReader::table_of_users() {
     else
       credential(user_->password)(value);
   };
-  const auto flag_of = [this](bool User::*field) {
+  const auto flag_of = [this](bool User::* field) {
     return [this, field](const ConfigValue& value) { boolean(user_->*field)(value); };
   };
   const auto own = [this](const ConfigValue& value) {

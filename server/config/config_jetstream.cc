@@ -275,7 +275,7 @@ namespace {
 
 // What the accounts may store together has to fit in what the server has.
 void validate_claims(const Options& options, const int64_t& limit, std::string_view name,
-                     int64_t AccountJetStream::*claim, ConfigFaults& faults) {
+                     int64_t AccountJetStream::* claim, ConfigFaults& faults) {
   if (limit <= 0) return;  // it depends on the machine
   int64_t left = limit;
   for (const AccountOptions& account : options.account_options) {

@@ -29,27 +29,27 @@ namespace option_fields {
 template <class Owner, class T>
 struct Field {
   const char* name;
-  T Owner::*member;
+  T Owner::* member;
   OnReload on_reload;
 };
 template <class Owner, class T>
-constexpr Field<Owner, T> taken(const char* name, T Owner::*member) {
+constexpr Field<Owner, T> taken(const char* name, T Owner::* member) {
   return {name, member, OnReload::taken};
 }
 template <class Owner, class T>
-constexpr Field<Owner, T> refused(const char* name, T Owner::*member) {
+constexpr Field<Owner, T> refused(const char* name, T Owner::* member) {
   return {name, member, OnReload::refused};
 }
 template <class Owner, class T>
-constexpr Field<Owner, T> switched(const char* name, T Owner::*member) {
+constexpr Field<Owner, T> switched(const char* name, T Owner::* member) {
   return {name, member, OnReload::switched};
 }
 template <class Owner>
-constexpr Field<Owner, int64_t> raised(const char* name, int64_t Owner::*member) {
+constexpr Field<Owner, int64_t> raised(const char* name, int64_t Owner::* member) {
   return {name, member, OnReload::raised};
 }
 template <class Owner, class T>
-constexpr Field<Owner, T> own(const char* name, T Owner::*member) {
+constexpr Field<Owner, T> own(const char* name, T Owner::* member) {
   return {name, member, OnReload::own};
 }
 
@@ -354,11 +354,10 @@ inline constexpr auto kTableFor<LeafnodeOptions> = all<LeafnodeOptions>(
     taken("require_login", &LeafnodeOptions::require_login));
 
 template <>
-inline constexpr auto kTableFor<MqttLogin> = all<MqttLogin>(taken("name", &MqttLogin::name),
-                                                            taken("account", &MqttLogin::account),
-                                                            taken("users", &MqttLogin::users),
-                                                            taken("default_permissions",
-                                                                  &MqttLogin::default_permissions));
+inline constexpr auto kTableFor<MqttLogin> =
+    all<MqttLogin>(taken("name", &MqttLogin::name), taken("account", &MqttLogin::account),
+                   taken("users", &MqttLogin::users),
+                   taken("default_permissions", &MqttLogin::default_permissions));
 
 template <>
 inline constexpr auto kTableFor<MqttOptions> = all<MqttOptions>(

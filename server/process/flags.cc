@@ -68,7 +68,7 @@ Holder& of(Options& options, ProcessOptions& process) {
 
 // Flags that are one field each.
 template <class Holder>
-Handle text(std::string Holder::*field) {
+Handle text(std::string Holder::* field) {
   return [field](Parsed& p) {
     p.apply([field, v = p.value](Options& o, ProcessOptions& process) {
       of<Holder>(o, process).*field = v;
@@ -77,7 +77,7 @@ Handle text(std::string Holder::*field) {
 }
 
 template <class Holder, class Number>
-Handle number(Number Holder::*field, int64_t low, int64_t high) {
+Handle number(Number Holder::* field, int64_t low, int64_t high) {
   return [=](Parsed& p) {
     if (const auto n = p.number(low, high))
       p.apply([field, n](Options& o, ProcessOptions& process) {
@@ -88,7 +88,7 @@ Handle number(Number Holder::*field, int64_t low, int64_t high) {
 
 // Or several at once.
 template <class Holder, class... More>
-Handle yes_or_no(bool Holder::*field, More... more) {
+Handle yes_or_no(bool Holder::* field, More... more) {
   return [=](Parsed& p) {
     p.apply([=, v = p.value != "false"](Options& o, ProcessOptions& process) {
       Holder& holder = of<Holder>(o, process);
@@ -139,7 +139,7 @@ void judge_routes(Parsed& p) {
 }
 
 // A token wins over a user, whichever the file or the command line names, as with nats-server.
-Handle credential(std::string Authorization::*field) {
+Handle credential(std::string Authorization::* field) {
   return [field](Parsed& p) {
     if (p.value.empty())
       return p.fail("flag -" + p.name +
@@ -158,7 +158,7 @@ TlsCertificate& tls_certificate(Options& options) {
   return options.tls.certificates.front();
 }
 
-Handle certificate(std::string TlsCertificate::*field) {
+Handle certificate(std::string TlsCertificate::* field) {
   return [field](Parsed& p) {
     p.apply([field, v = p.value](Options& o, ProcessOptions&) { tls_certificate(o).*field = v; });
   };
@@ -193,7 +193,7 @@ void set_port(Parsed& p) {
 }
 
 // "8222" or "10.0.0.5:8222". A port alone keeps the host of the file.
-Handle monitor_address(int Options::*port) {
+Handle monitor_address(int Options::* port) {
   return [port](Parsed& p) {
     const std::optional<HostPort> address = parse_host_port(p.value);
     if (!address || !address->port) return number(port, -1, 65535)(p);

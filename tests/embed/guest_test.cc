@@ -147,7 +147,7 @@ TEST_CASE("a global server ends at exit(), and stores what was published") {
 
 TEST_CASE("without the descriptors 0 to 2, no file or socket gets their numbers") {
   const auto are_devices = [] {
-    struct stat file {};
+    struct stat file{};
     for (int fd = 0; fd < 3; ++fd)
       if (fstat(fd, &file) != 0 || !S_ISCHR(file.st_mode)) return false;
     return true;

@@ -47,8 +47,7 @@ extern "C" int LLVMFuzzerTestOneInput(const uint8_t* data, size_t size) {
   Broker broker(std::move(options));
   Logins logins(broker);
   logins.add(token_authenticators(broker));
-  Reactor reactor(
-      broker, 0, 1, [] {}, &fuzz_clock, Random(how));
+  Reactor reactor(broker, 0, 1, [] {}, &fuzz_clock, Random(how));
   reactor.mailbox().connect({&reactor.mailbox()});
   broker.reactors = {&reactor};
   broker.build_infos(4222, 0);

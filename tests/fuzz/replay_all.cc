@@ -68,30 +68,30 @@
 
 std::span<const FuzzTarget> fuzz_targets() {
   static constexpr FuzzTarget kAll[] = {
-    {"backup", fuzz_backup},
-    {"c_config", fuzz_c_config},
-    {"checkpoint", fuzz_checkpoint},
-    {"client", fuzz_client},
-    {"config", fuzz_config},
-    {"http", fuzz_http},
-    {"http_api", fuzz_http_api},
-    {"index", fuzz_index},
-    {"js_api", fuzz_js_api},
+      {"backup", fuzz_backup},
+      {"c_config", fuzz_c_config},
+      {"checkpoint", fuzz_checkpoint},
+      {"client", fuzz_client},
+      {"config", fuzz_config},
+      {"http", fuzz_http},
+      {"http_api", fuzz_http_api},
+      {"index", fuzz_index},
+      {"js_api", fuzz_js_api},
 #if PIPIT_NKEYS
-    {"jwt", fuzz_jwt},
+      {"jwt", fuzz_jwt},
 #endif
-    {"mqtt", fuzz_mqtt},
+      {"mqtt", fuzz_mqtt},
 #if PIPIT_NKEYS || PIPIT_TLS
-    {"openid", fuzz_openid},
+      {"openid", fuzz_openid},
 #endif
-    {"parser", fuzz_parser},
-    {"record", fuzz_record},
-    {"segment", fuzz_segment},
-    {"trie", fuzz_trie},
-    {"ws_frames", fuzz_ws_frames},
-    {"ws_handshake", fuzz_ws_handshake},
+      {"parser", fuzz_parser},
+      {"record", fuzz_record},
+      {"segment", fuzz_segment},
+      {"trie", fuzz_trie},
+      {"ws_frames", fuzz_ws_frames},
+      {"ws_handshake", fuzz_ws_handshake},
 #if PIPIT_TLS
-    {"tls", fuzz_tls},
+      {"tls", fuzz_tls},
 #endif
   };
   return kAll;

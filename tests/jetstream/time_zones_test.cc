@@ -23,8 +23,8 @@ TEST_CASE("a zone is read once a minute, and one that is not there each time") {
   std::vector<std::string> read;
   TimeZones zones([&](std::string_view name) {
     read.emplace_back(name);
-    return TimeZone::parse(
-        name == "Europe/Berlin" ? zones::tzif(3600, {}, zones::kBerlin) : std::string());
+    return TimeZone::parse(name == "Europe/Berlin" ? zones::tzif(3600, {}, zones::kBerlin)
+                                                   : std::string());
   });
   const TimeZone* const berlin = zones.find("Europe/Berlin", 0);
   REQUIRE(berlin != nullptr);
@@ -35,7 +35,8 @@ TEST_CASE("a zone is read once a minute, and one that is not there each time") {
   CHECK(read == std::vector<std::string>{"Europe/Berlin", "Nowhere/Else", "Nowhere/Else"});
 }
 
-TEST_CASE("a new version of a zone's file counts a minute later, and a missing one changes nothing") {
+TEST_CASE(
+    "a new version of a zone's file counts a minute later, and a missing one changes nothing") {
   std::optional<TimeZone> file = TimeZone::of_rules("CET-1");
   TimeZones zones([&](std::string_view) { return file; });
   const auto offset = [&](int64_t now_s) {

@@ -455,8 +455,8 @@ TEST_CASE("a consumer that is not there, or is deleted, ends the callbacks with 
   CHECK(ended.reaches(1));
   good(js.create_consumer("S", consumer_of("c")));
   Tally got;
-  const Subscription some = good(js.consume(
-      "S", "c", [&](const MessageView&) { got.add(); }, on_end));
+  const Subscription some =
+      good(js.consume("S", "c", [&](const MessageView&) { got.add(); }, on_end));
   good(js.publish("s", "x"));
   CHECK(got.reaches(1));
   good(js.delete_consumer("S", "c"));

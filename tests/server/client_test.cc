@@ -150,10 +150,8 @@ TEST_CASE_TEMPLATE("queue groups, echo and close_after() are as on TCP", Kind, W
   auto quiet = world.client(mute);
   size_t in_group = 0;
   Seen plain, own, some;
-  const Subscription a = subscribed(
-      *client, "q", [&](const MessageView&) { ++in_group; }, "g");
-  const Subscription b = subscribed(
-      *quiet, "q", [&](const MessageView&) { ++in_group; }, "g");
+  const Subscription a = subscribed(*client, "q", [&](const MessageView&) { ++in_group; }, "g");
+  const Subscription b = subscribed(*quiet, "q", [&](const MessageView&) { ++in_group; }, "g");
   const Subscription c = subscribed(*client, "q", plain.callback());
   const Subscription d = subscribed(*quiet, "own", own.callback());
   Subscription e = subscribed(*client, "q", some.callback());

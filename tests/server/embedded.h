@@ -80,8 +80,7 @@ struct UvHost {
     CHECK(uv_loop_close(&loop) == 0);
   }
   void run_a_little(Deadline deadline) {
-    uv_timer_start(
-        &guard, [](uv_timer_t*) {}, static_cast<uint64_t>(deadline.remaining_ms()), 0);
+    uv_timer_start(&guard, [](uv_timer_t*) {}, static_cast<uint64_t>(deadline.remaining_ms()), 0);
     uv_run(&loop, UV_RUN_ONCE);
     uv_timer_stop(&guard);
   }

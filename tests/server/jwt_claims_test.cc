@@ -164,8 +164,7 @@ TEST_CASE("no account is fetched for who has left" * doctest::skip(!nkey::built(
   std::atomic<int> fetched{0};
   std::promise<bool> answered;
   jwt::ClaimAccounts accounts({}, std::make_unique<Counting>(fetched), nullptr, nullptr);
-  accounts.find(
-      kAccountKey, [](const auto&) { FAIL("nobody waits"); }, [] { return true; });
+  accounts.find(kAccountKey, [](const auto&) { FAIL("nobody waits"); }, [] { return true; });
   accounts.find(kAccountKey, [&](const auto& found) { answered.set_value(found.ok()); });
   CHECK_FALSE(answered.get_future().get());
   CHECK(fetched == 1);

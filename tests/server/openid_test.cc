@@ -382,8 +382,7 @@ TEST_CASE("fetched keys are replaced when they are old, or lack one") {
 
 TEST_CASE("an empty key set replaces the keys, and attempts after a fault back off") {
   int fetches = 0;
-  FetchedKeys keys(
-      "https://a/", [&](int64_t) { ++fetches; }, [](bool, const std::string&) {});
+  FetchedKeys keys("https://a/", [&](int64_t) { ++fetches; }, [](bool, const std::string&) {});
   const std::string set = R"({"keys":[{"kty":"OKP","crv":"Ed25519","kid":"a","x":"AA"}]})";
   keys.refresh();
   keys.refresh();  // a reload during a fetch

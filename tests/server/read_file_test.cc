@@ -45,8 +45,12 @@ TEST_CASE("text is the same however an editor has saved it") {
   using namespace std::string_literals;
   const test::TempDir dir;
   const std::string path = (dir.path() / "file").string();
-  for (const std::string& saved :
-       {"a\nb\n"s, "\xEF\xBB\xBF" "a\nb\n"s, "a\r\nb\r\n"s, "a\rb\r"s, "\xFF\xFE" "a\0\r\0\n\0b\0\n\0"s}) {
+  for (const std::string& saved : {"a\nb\n"s,
+                                   "\xEF\xBB\xBF"
+                                   "a\nb\n"s,
+                                   "a\r\nb\r\n"s, "a\rb\r"s,
+                                   "\xFF\xFE"
+                                   "a\0\r\0\n\0b\0\n\0"s}) {
     std::ofstream(path, std::ios::binary) << saved;
     const auto read = read_text(path, 100);
     REQUIRE(read.ok());

@@ -182,7 +182,8 @@ TEST_CASE("beside JetStream max_payload changes as ever, of JetStream its limits
   add("d", "");
   CHECK(client.hears(host, "maximum consumers limit reached"));
   options.jetstream.domain = "hub";
-  CHECK(host.server->reload(options).error().text == "a running server cannot change jetstream.domain");
+  CHECK(host.server->reload(options).error().text ==
+        "a running server cannot change jetstream.domain");
 }
 
 TEST_CASE("reload() at any time: before start(), by many threads, after stop()") {

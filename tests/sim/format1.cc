@@ -58,10 +58,9 @@ void add_outliving_ids(Vfs& vfs, const State& state, const Segment& segment, Liv
   BlockCache cache(8 * BlockCache::kBlock);
   auto file = vfs.open(SegmentFiles::index_name(segment.id), Vfs::Mode::existing);
   if (!file) return;
-  const auto opened = IndexFile::open(file.value(), segment.id, segment.format.key, segment.end,
-                                      cache, []() -> Result<std::string> {
-                                        return Error{Errc::io, 0, "", ""};
-                                      });
+  const auto opened =
+      IndexFile::open(file.value(), segment.id, segment.format.key, segment.end, cache,
+                      []() -> Result<std::string> { return Error{Errc::io, 0, "", ""}; });
   for (const auto& [id, stream] : state.streams) {
     const std::shared_ptr<Index> old = opened ? opened.value()->part(id) : nullptr;
     for (uint32_t i = 0; old && i < old->ids(); ++i) {

@@ -448,8 +448,8 @@ class CountSimulation {
   void settle(bool commits) {
     for (int quiet = 0; quiet < 3;) {
       const bool has_committed = commits && life_.files->turn();
-      const bool has_run = run_turn(
-          clock_, life_, [this](const Heard& heard) { receive(heard); }, 0);
+      const bool has_run =
+          run_turn(clock_, life_, [this](const Heard& heard) { receive(heard); }, 0);
       quiet = has_committed || has_run ? 0 : quiet + 1;
     }
   }

@@ -422,8 +422,9 @@ class Simulation final : public StoreListener {
       const uint64_t seq = number;  // clang's lambdas cannot take a structured binding
       if (message.removed != 0) continue;
       const bool gone = seq < state.value().first_seq ||
-                        std::any_of(gaps.value().begin(), gaps.value().end(),
-                                    [&](auto gap) { return gap.first <= seq && seq <= gap.last; });
+                        std::any_of(
+                            gaps.value().begin(), gaps.value().end(),
+                            [&](auto gap) { return gap.first <= seq && seq <= gap.last; });
       if (!gone) continue;
       message.removed = ticket;
       ++removed;

@@ -241,8 +241,7 @@ TEST_CASE("a loop turned by hand says when its descriptor does not know of every
   SocketPair sockets;
   PollHandle poll;
   int calls = 0;
-  poll.open(
-      loop.uv(), sockets.fds[0], [](void* c, int) { ++*static_cast<int*>(c); }, &calls);
+  poll.open(loop.uv(), sockets.fds[0], [](void* c, int) { ++*static_cast<int*>(c); }, &calls);
   poll.watch(UV_READABLE);
   CHECK(loop.must_turn());
   loop.turn();

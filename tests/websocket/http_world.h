@@ -46,9 +46,7 @@ class HttpLine {
 class HttpWorld {
  public:
   explicit HttpWorld(Options options)
-      : broker(with_api(std::move(options))),
-        reactor(
-            broker, 0, 1, [] {}, &clock, Random(1)) {
+      : broker(with_api(std::move(options))), reactor(broker, 0, 1, [] {}, &clock, Random(1)) {
     reactor.mailbox().connect({&reactor.mailbox()});
     broker.reactors = {&reactor};
     broker.build_infos(4222, 0);

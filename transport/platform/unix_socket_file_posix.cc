@@ -41,7 +41,7 @@ Result<int> UnixSocketFile::listen(const std::string& path, uint32_t mode) {
   };
   const auto address = SystemAddress::local(path);
   if (!address) return failure(ENAMETOOLONG);
-  struct stat file {};
+  struct stat file{};
   if (lstat(path.c_str(), &file) == 0) {
     if (!S_ISSOCK(file.st_mode)) return failure(EEXIST, "the file exists, and is not a socket");
     if (!nothing_listens_on(*address)) return failure(EADDRINUSE);
@@ -66,7 +66,7 @@ Result<int> UnixSocketFile::listen(const std::string& path, uint32_t mode) {
 }
 
 void UnixSocketFile::remove() {
-  struct stat file {};
+  struct stat file{};
   if (!path_.empty() && owner_ == getpid() && lstat(path_.c_str(), &file) == 0 &&
       static_cast<uint64_t>(file.st_dev) == device_ && file.st_ino == inode_)
     unlink(path_.c_str());

@@ -77,7 +77,7 @@ class IndexFile : public std::enable_shared_from_this<IndexFile> {
   // for a disk, if `patience` says so.
   std::shared_ptr<Index> part(uint32_t stream, Patience patience = Patience::wait);
   std::vector<uint32_t> streams();  // that have a part
-  size_t bytes();  // of memory, without the blocks in the cache
+  size_t bytes();                   // of memory, without the blocks in the cache
 
  private:
   using Part = IndexPart;

@@ -236,10 +236,9 @@ class Checker {
     if (!index_is_sound(bytes.value(), segment.format.key, segment.end))
       return bytes.value().status();
     cache_.forget(segment.id);
-    auto opened = IndexFile::open(file.value(), segment.id, segment.format.key, segment.end, cache_,
-                                  []() -> Result<std::string> {
-                                    return Error{Errc::io, 0, "check", kDamagedIndex};
-                                  });
+    auto opened = IndexFile::open(
+        file.value(), segment.id, segment.format.key, segment.end, cache_,
+        []() -> Result<std::string> { return Error{Errc::io, 0, "check", kDamagedIndex}; });
     // A full disk may have cut the file between two intact blocks.
     if (!opened) return opened.error().sys_errno == 0 ? Result<void>() : opened.take_error();
     index_ = std::move(opened).value();

@@ -129,10 +129,9 @@ concept HasContext = asio::can_query<const Executor&, asio::execution::context_t
 // The executor of an any_completion_handler cannot post or return its context, but the executor
 // that it wraps can.
 template <class Executor>
-concept IsErased = !HasContext<Executor> && asio::execution::is_executor<Executor>::value &&
-                   requires(const Executor& executor) {
-  executor.template target<asio::system_executor>();
-};
+concept IsErased =
+    !HasContext<Executor> && asio::execution::is_executor<Executor>::value &&
+    requires(const Executor& executor) { executor.template target<asio::system_executor>(); };
 
 template <class... Known, class Executor>
 asio::any_io_executor first_target(const Executor& erased) {

@@ -122,8 +122,14 @@ struct Completion {
           });
         }) {}
   void operator()(Result<T> result) const { outcome->finish(std::move(result)); }
-  void operator()() const requires std::is_void_v<T> { outcome->finish({}); }
-  void operator()(Result<MessageView> reply) const requires std::is_same_v<T, Message> {
+  void operator()() const
+    requires std::is_void_v<T>
+  {
+    outcome->finish({});
+  }
+  void operator()(Result<MessageView> reply) const
+    requires std::is_same_v<T, Message>
+  {
     outcome->finish(reply.ok() ? Result<T>(reply.value().retain()) : reply.take_error());
   }
   std::shared_ptr<Outcome<T>> outcome;

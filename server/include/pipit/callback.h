@@ -24,8 +24,8 @@ class Callback<void(Arguments...)> {
   Callback() noexcept = default;
   Callback(std::nullptr_t) noexcept {}  // NOLINT: implicit
   template <class F>
-  requires std::is_invocable_v<F&, Arguments...> Callback(F function)
-      : function_(copyable(std::move(function))) {}  // NOLINT: implicit
+    requires std::is_invocable_v<F&, Arguments...>
+  Callback(F function) : function_(copyable(std::move(function))) {}  // NOLINT: implicit
 
   explicit operator bool() const noexcept { return static_cast<bool>(function_); }
   // There is no operator(): std::function would then wrap an empty Callback, and not be empty.
@@ -36,8 +36,8 @@ class Callback<void(Arguments...)> {
   static Function copyable(F function) {
     // A lambda that owns a std::vector<Message> claims to be copyable, too, so that is not enough.
     constexpr bool kMayBeNull = requires { function = nullptr; };
-    if constexpr ((kMayBeNull ||
-                   std::is_trivially_copyable_v<F>)&&std::is_copy_constructible_v<F>) {
+    if constexpr ((kMayBeNull || std::is_trivially_copyable_v<F>) &&
+                  std::is_copy_constructible_v<F>) {
       return Function(std::move(function));
     } else {
       return [shared = std::make_shared<F>(std::move(function))](Arguments&&... arguments) {

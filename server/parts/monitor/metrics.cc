@@ -297,7 +297,7 @@ void write_outbox_metrics(MetricWriter& out, std::string_view labels,
                           const std::vector<OutboxInfo>& outboxes) {
   if (outboxes.empty()) return;
   const auto write = [&](const char* name, const char* help, MetricType type,
-                         uint64_t OutboxInfo::*value) {
+                         uint64_t OutboxInfo::* value) {
     out.begin("pipit", "outbox", name, help, type);
     for (const OutboxInfo& each : outboxes)
       out.sample(metric_labels(labels, {{"account", each.account}, {"stream_name", each.stream}}),

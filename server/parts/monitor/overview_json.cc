@@ -39,7 +39,7 @@ void write_figure(JsonWriter& w, float value) {
 
 struct Row {
   const char* name;
-  float FiguresPoint::*value;
+  float FiguresPoint::* value;
 };
 constexpr Row kRows[] = {{"in", &FiguresPoint::in},           {"out", &FiguresPoint::out},
                          {"waiting", &FiguresPoint::waiting}, {"clients", &FiguresPoint::clients},

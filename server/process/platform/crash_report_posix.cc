@@ -80,7 +80,7 @@ struct CodePlace {
 };
 
 void set_handler(int number, void (*handler)(int)) {
-  struct sigaction action {};
+  struct sigaction action{};
   action.sa_handler = handler;
   action.sa_flags = SA_ONSTACK | SA_RESTART;
   sigaction(number, &action, nullptr);
@@ -257,7 +257,7 @@ void report_crashes(std::string_view version) {
   }
   reserve_crash_stack();
   for (const auto& each : kFatalSignals) {
-    struct sigaction before {};
+    struct sigaction before{};
     sigaction(each.first, nullptr, &before);
     if (before.sa_handler == SIG_DFL || before.sa_handler == SIG_IGN)
       set_handler(each.first, on_fatal_signal);

@@ -136,32 +136,14 @@ TEST_CASE_TEMPLATE("a running count equals a recount after each kind of removal"
   const std::vector<std::pair<std::string, std::function<void()>>> changes{
       {"max_msgs overtakes the reader", [&] { add_jobs(f, 30); }},
       {"max_msgs behind the reader", [&] { from = 200, add_jobs(f, 30); }},
-      {"acknowledgements",
-       [&] {
-         from = 260, remove_every(3, {200, 400});
-       }},
+      {"acknowledgements", [&] { from = 260, remove_every(3, {200, 400}); }},
       {"the reader goes back", [&] { from = 150; }},
-      {"a range",
-       [&] {
-         done(f.store->remove(f.id, {3000, 3050}, false));
-       }},
-      {"an erasure",
-       [&] {
-         done(f.store->remove(f.id, {4000, 4000}, true));
-       }},
-      {"a purge of a subject",
-       [&] {
-         done(f.store->purge(f.id, {"a.7", {}}, 0, 0));
-       }},
-      {"a rollup",
-       [&] {
-         done(f.store->roll_up(f.id, {"a.8", {}}, f.add("a.8")));
-       }},
+      {"a range", [&] { done(f.store->remove(f.id, {3000, 3050}, false)); }},
+      {"an erasure", [&] { done(f.store->remove(f.id, {4000, 4000}, true)); }},
+      {"a purge of a subject", [&] { done(f.store->purge(f.id, {"a.7", {}}, 0, 0)); }},
+      {"a rollup", [&] { done(f.store->roll_up(f.id, {"a.8", {}}, f.add("a.8"))); }},
       {"skipped sequences", [&] { done(f.store->skip(f.id, 7100, 0)), add_jobs(f, 20); }},
-      {"more than the log holds",
-       [&] {
-         remove_every(2, {4100, 6500});
-       }},
+      {"more than the log holds", [&] { remove_every(2, {4100, 6500}); }},
       {"a purge of the front", [&] { done(f.store->purge(f.id, {}, 900, 0)); }},
       {"a lower limit per subject",
        [&] { done(f.store->update_stream(f.id, {.max_msgs_per_subject = 2})); }},

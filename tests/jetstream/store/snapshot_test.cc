@@ -169,9 +169,7 @@ TEST_CASE("a key that is overwritten while it is looked for is found") {
         CHECK(f.store->last_each(f.id, f.filter, ~uint64_t{0}, 9).value().size() == 1);
       },
       [](Overwritten& f) { CHECK(f.store->count(f.id, f.filter, 0).value().messages == 1); },
-      [](Overwritten& f) {
-        CHECK(subjects_of(*f.store, f.id, f.filter) == Counts{{f.key, 1}});
-      },
+      [](Overwritten& f) { CHECK(subjects_of(*f.store, f.id, f.filter) == Counts{{f.key, 1}}); },
   };
   for (const char* which : {"first0", "second5"}) {
     for (const Question& ask : questions) {

@@ -227,7 +227,7 @@ void write_consumers(MetricWriter& out, std::string_view system, const AllOfJetS
   consumer("num_pending", "Messages that were not delivered yet",
            [](Consumer c) { return c.state->pending; });
 
-  const auto since = [&](const char* name, const char* help, int64_t Report::*when) {
+  const auto since = [&](const char* name, const char* help, int64_t Report::* when) {
     const auto is_known = [when](const ConsumerMetrics& each) {
       return each.state->report.*when != 0;
     };

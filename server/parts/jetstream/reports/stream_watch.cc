@@ -200,8 +200,7 @@ void StreamWatch::keep_for_judging(std::vector<Candidate>& all, size_t most) {
     std::partial_sort(kept, end, wanted_end, order);
     kept = end;
   };
-  keep(
-      most, [](const Candidate&) { return true; }, furthest_first);
+  keep(most, [](const Candidate&) { return true; }, furthest_first);
   keep(
       kSuspects, [](const Candidate& each) { return each.figures.has_job_trouble(); },
       [](const Candidate& a, const Candidate& b) {
