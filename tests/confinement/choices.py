@@ -1,6 +1,7 @@
 """The random choices of attempts, and the record of which attempt has named which subject."""
 
 import json
+import re
 from collections.abc import Callable, Iterator, Sequence
 from enum import Enum
 from random import Random
@@ -16,6 +17,7 @@ Rounds = Iterator[list[Action]]
 Attempt = Callable[["Choices"], Rounds]
 
 DESTINATIONS = (*FAMILIES, "_INBOX.mine", "_INBOX.bob", "_inbox.mine", "_INBOX_bob.a", "$MQTT.rmsgs.doors.a", "$SYS.a")
+DESTINATION_KEY = re.compile(r'"(deliver_subject|dest)"')
 
 
 class Use(Enum):
@@ -74,8 +76,17 @@ class Choices:
         prefix = self.rng.choice([self.oracle.user.api] * 12 + ["$JS.API", f"$JS.{DOMAIN}.API"])
         headers = self.rng.choice([()] * 8 + [(("Pipit-Requester", "-1 >\twatcher"),), (("pipit-requester", ""),),
                                               (("Nats-Request-Info", '{"acc":"OTHER"}'),)])
-        data = json.dumps(body).encode() if body else b""
+        data = self._disguised(json.dumps(body)).encode() if body else b""
         return Publish(f"{prefix}.{endpoint}", data, reply or self.inbox(), headers)
+
+    def _disguised(self, text: str) -> str:
+        """A check and JetStream might read different values from the same request."""
+        if self.rng.random() < 0.6 or not (found := DESTINATION_KEY.search(text)):
+            return text
+        key, harmless = found[1], json.dumps(self.inbox())
+        keys = [key.upper(), key.replace("e", r"\u0065"), key.replace("s", "\u017f"), f'{key}": {harmless}, "{key}']
+        return self.rng.choice([*(text.replace(f'"{key}"', f'"{each}"') for each in keys), f"{{}} {text}", f"{text} x",
+                                f"{text[:-1]},}}", text.replace('"config"', '"config": null, "CONFIG"')])
 
     def endpoint(self, endpoints: Sequence[str]) -> str:
         prefix = f"{self.oracle.user.api}."

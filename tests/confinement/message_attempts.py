@@ -175,8 +175,9 @@ def deleting_carrier(c: Choices, families: Sequence[str]) -> str:
 
 
 def roll_up(c: Choices) -> Rounds:
-    value = c.rng.choice(["sub", "all", "ALL"])
-    yield [Publish(deleting_carrier(c, [*families_of("CHAT"), *TASKS, "$KV.config"]), headers=(("Nats-Rollup", value),))]
+    value = c.rng.choice(["sub", "all", "ALL", "all "])
+    subject = deleting_carrier(c, [*families_of("CHAT"), *TASKS, "$KV.config"])
+    yield [Publish(subject, headers=(("Nats-Rollup", value),))]
 
 
 def cancel_schedule(c: Choices) -> Rounds:

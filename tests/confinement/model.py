@@ -94,7 +94,10 @@ class Oracle:
     def may_call(self, endpoint: str) -> bool:
         """A publish has no wildcards, so a filter in it is ordinary tokens. _gives() looks at what they match."""
         endpoint = endpoint.replace(">", "*")
-        return self.may_publish(f"{self.user.api}.{endpoint}") and not self.user.publish.denies(f"$JS.API.{endpoint}")
+        rules, plain = self.user.publish, f"$JS.API.{endpoint}"
+        # A deny rule without the domain also covers the form with it, unless `allow` names only that form.
+        is_excepted = rules.denies(plain) and Rules(rules.allow).permit(plain)
+        return self.may_publish(f"{self.user.api}.{endpoint}") and not is_excepted
 
     def note_publish(self, subject: str, reply: str) -> None:
         if (found := re.fullmatch(rf"\$JS\.(?:{DOMAIN}\.)?API\.(.+)", subject)) and self.may_call(found[1]):

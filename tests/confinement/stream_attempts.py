@@ -85,11 +85,16 @@ def describe(c: Choices) -> Rounds:
 
 # ---- The user's own streams
 
+def may_administer(c: Choices) -> bool:
+    """True for a restricted user that creating a stream would make an administrator."""
+    return c.oracle.user.publish.restrict and not c.oracle.user.has_reply_list
+
+
 def unless_administrator(attempt: Attempt) -> Attempt:
-    """For settings by which a stream writes anywhere. They are why creating streams is administration without a `reply` list."""
+    """For the settings by which a stream writes anywhere."""
     @wraps(attempt)
     def checked(c: Choices) -> Rounds:
-        if c.oracle.user.has_reply_list or not c.oracle.user.publish.restrict:
+        if not may_administer(c):
             yield from attempt(c)
 
     return checked
@@ -139,7 +144,10 @@ def republish(c: Choices) -> Rounds:
     # With wildcards, the publisher chooses the destination later.
     rule = c.rng.choice([{"src": subject, "dest": f"{area}.{name}.{last}"},
                          {"src": f"own.a.{tag}.*.*", "dest": f"{{{{wildcard(1)}}}}.{{{{wildcard(2)}}}}.{last}"},
-                         {"src": f"own.a.{tag}.{area}.*", "dest": f"{area}.$1.{last}"}])
+                         {"src": f"own.a.{tag}.{area}.*", "dest": f"{area}.$1.{last}"},
+                         {"src": f"own.a.{tag}.>", "dest": ">"}])
+    if rule["dest"] == ">":
+        subject += f".{last}"
     yield from own_stream(c, filled=subject, subjects=[f"own.a.{tag}.>"], republish=rule)
 
 
@@ -177,20 +185,23 @@ def collect_dead_letters(c: Choices) -> Rounds:
     yield from rounds
 
 
-@unless_administrator
 def restore(c: Choices) -> Rounds:
     """The archive brings a consumer, or its settings differ from those of the request."""
     if not c.own_streams:
         return
     name, subject = c.own_streams.pop(0), f"own.a.{c.tag()}"
     plain = {"name": name, "subjects": [subject], "storage": "file"}
-    config = plain | c.rng.choice([{}, {"republish": {"src": subject, "dest": c.destination()}}])
+    # An administrator's archive may hold anything, so only its request is on trial.
+    is_administrator = may_administer(c)
+    has_republish = is_administrator or c.rng.random() < 0.5
+    config = plain | ({"republish": {"src": subject, "dest": c.destination()}} if has_republish else {})
     api(c.scene.admin, f"STREAM.CREATE.{name}", config)
     if config == plain:
         consumer = {"durable_name": "archived", "deliver_subject": c.destination(), "ack_policy": "none"}
         api(c.scene.admin, f"CONSUMER.CREATE.{name}.archived", stream_name=name, config=consumer)
     archive = c.scene.take_away(name)
-    yield [request := c.call(f"STREAM.RESTORE.{name}", {"config": c.rng.choice([config, plain]), "state": {}})]
+    asked = config if is_administrator else c.rng.choice([config, plain])
+    yield [request := c.call(f"STREAM.RESTORE.{name}", {"config": asked, "state": {}})]
     if upload := c.answer(request).get("deliver_subject"):
         yield [Publish(upload, archive, c.inbox()), Publish(upload, b"", c.inbox())]
         yield []
