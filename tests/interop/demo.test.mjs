@@ -108,9 +108,14 @@ test("with the addresses of ./dev run, the gallery links only to the pages that 
   await look("hello");
 });
 
-test("the examples name the versions that these tests use", () => {
+// These tests use the oldest official client that the SDK accepts, and the examples a current one.
+test("the examples name the versions that these tests use, or a later official client", () => {
   const tested = JSON.parse(readFileSync(here("package.json"))).devDependencies;
-  for (const [name, version] of Object.entries(JSON.parse(readFileSync(join(examples, "package.json"))).dependencies)) equal(version, tested[name], name);
+  const named = ["package.json", "chat/package.json"].flatMap((file) => Object.entries(JSON.parse(readFileSync(join(examples, file))).dependencies));
+  const kCore = "@nats-io/nats-core", client = Object.fromEntries(named)[kCore];
+  for (const [name, version] of named) equal(version, name.startsWith("@nats-io/") ? client : tested[name], name);
+  equal(parseInt(client), parseInt(tested[kCore]));
+  ok(client.localeCompare(tested[kCore], "en", { numeric: true }) >= 0, client);
 });
 
 test("editors see each other's text and cursors, and merge what was written offline; a reader changes nothing", async () => {
