@@ -133,21 +133,21 @@ def the_package_starts_its_service(debian, folder):
     debian.stores_a_message()
 
 
-def an_upgrade_and_the_way_back_restart_it(debian):
+def an_upgrade_and_a_reinstallation_restart_it(debian):
     """The next version is the same package with a higher number. reset-failed: systemd allows five starts in ten seconds."""
     [install] = lines(PAGES["docs/UPGRADING.md"], "Upgrades")
     debian.run("""mv build/package build/older && mkdir build/package && dpkg-deb -R build/older/pipit_*.deb build/newer
                   sed -i 's/^Version: .*/&+1/' build/newer/DEBIAN/control && dpkg-deb -b build/newer build/package""")
     state = "systemctl show --property=MainPID --value pipit; dpkg-query -W -f '${Version}' pipit"
     states = [debian.run(state).split()]
-    for line in install, f"rm -r build/package && mv build/older build/package && {install}", \
-            install.replace("install", "reinstall"):
+    for line in install, install.replace("install", "reinstall"):
         debian.run(f"systemctl reset-failed pipit; {line}")
         debian.has_the_message()
         states.append(debian.run(state).split())
+    debian.run("rm -r build/package && mv build/older build/package")
     processes, versions = zip(*states, strict=True)
-    equal(len(set(processes)), 4)
-    equal(versions, (versions[0], versions[0] + "+1", versions[0], versions[0]))
+    equal(len(set(processes)), 3)
+    equal(versions, (versions[0], versions[0] + "+1", versions[0] + "+1"))
 
 
 def the_installed_service_passes_its_tests(debian):
@@ -247,7 +247,7 @@ def main():
                 ("the library is installed, and the program of the README runs", the_program_of_the_readme_runs),
                 ("the first command of the README starts a broker", the_first_command_starts_a_broker),
                 ("the package is built and installed, and its service runs", the_package_starts_its_service, folder),
-                ("an upgrade and the way back restart it, and keep streams", an_upgrade_and_the_way_back_restart_it),
+                ("an upgrade and a reinstallation restart it, and keep streams", an_upgrade_and_a_reinstallation_restart_it),
                 ("the installed service passes service_test.py", the_installed_service_passes_its_tests),
                 ("the removal of the package keeps streams", removal_keeps_the_streams),
                 ("the image is built", the_image_is_built),

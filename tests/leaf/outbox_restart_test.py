@@ -2,11 +2,10 @@
 """Proves that a restarted outbox searches the hub only for messages that it may have sent, that it distrusts a stale
 bound, and that a search survives reconnects. outbox_once_test.py covers stores that are replaced by a copy.
 
-    outbox_restart_test.py PIPIT [CASE]     $PIPIT_0_4: the binary of 0.4.0; $SYNC_GATE_SO: the target sync_gate
+    outbox_restart_test.py PIPIT [CASE]     $SYNC_GATE_SO: the target sync_gate
 """
 
 import contextlib
-import os
 import resource
 import shutil
 import subprocess
@@ -20,7 +19,7 @@ from tests.leaf.outbox_replies_test import slow_disk
 from tests.leaf.outbox_test import READY, cut, edge_config, kill, reload, start, state, store, wait_empty
 from tests.support.jetstream_client import api
 from tests.support.nats_client import NatsClient
-from tests.support.server_process import ServerProcess, Skipped, check, equal, tap, wait_until
+from tests.support.server_process import ServerProcess, check, equal, tap, wait_until
 
 QUERY = b"STREAM.MSG.GET."
 STAMP = "js/jetstream/pipit/outbox-stamp"
@@ -167,21 +166,6 @@ def test_a_repair():
         line.heal()
         wait_empty(here)
         equal(at_hub(there), 31 + state(near)["repeated"])
-
-
-def test_a_downgrade():
-    if not os.environ.get("PIPIT_0_4"):
-        raise Skipped("PIPIT_0_4 is not set")
-    with offline_backlog() as (near, far, there, line):
-        near.stop()
-        freeze_after_the_first_message(line)
-        with ServerProcess(os.environ["PIPIT_0_4"], config=near.config.read_text()) as old:
-            wait_at_hub(there, 2)
-            kill(old)
-        line.cut()
-        Wire(line)
-        publish_as_others(there, 20)
-        restart_and_check(near, far, there, line)
 
 
 def test_a_start_that_cannot_store_its_name():

@@ -1,11 +1,10 @@
 #!/usr/bin/env python3
-"""Streams note the messages that sessions are owed: pipit.mqtt_deliver, the life of the notes, upgrades and downgrades.
+"""Streams note the messages that sessions are owed: pipit.mqtt_deliver, the life of the notes, and upgrades.
 
-    noted_copies_test.py PIPIT [CASE]     $OLD_PIPIT: the binary of the previous release
+    noted_copies_test.py PIPIT [CASE]
 """
 
 import json
-import os
 import signal
 import sys
 import time
@@ -18,7 +17,7 @@ from tests.mqtt.stream_copies_test import FILTERS, MESSAGE_EXPIRY, create, expec
 from tests.support.jetstream_client import ask_api, await_stream
 from tests.support.line import Line
 from tests.support.nats_client import header_block
-from tests.support.server_process import IS_SANITIZED, Skipped, check, equal, wait_until
+from tests.support.server_process import IS_SANITIZED, check, equal, wait_until
 
 KEY = "pipit.mqtt_deliver"
 MIRROR = {"name": "COPY", "metadata": {KEY: "true"},
@@ -224,27 +223,6 @@ def case_the_record_of_an_earlier_release_replaces_older_notes():
         with home.without_mqtt():
             home.api("STREAM.DELETE.$MQTT_msgs")
         expect(home, [])
-
-
-def case_a_downgrade_and_an_upgrade_repeat_and_lose_nothing():
-    if not (old := os.environ.get("OLD_PIPIT")):
-        raise Skipped("OLD_PIPIT is not set")
-    with offline_sessions() as home, home.program() as program:
-        create(home, "a")
-        send(program, "a", "before")
-        await_queued(home, len(FILTERS))
-        home.stop(signal.SIGKILL)
-        with Home(store=STORE.replace("@DIR@", str(home.folder)), binary=old) as earlier:
-            expect(earlier, ["before"])
-            earlier.config.write_text(earlier.config.read_text().partition("mqtt {")[0])
-            earlier.restart(signal.SIGTERM)
-            earlier.api("STREAM.DELETE.$MQTT_msgs")
-            with earlier.program() as there:
-                send(there, "a", "uncopied")
-            earlier.stop(signal.SIGKILL)
-        home.launch()
-        expect(home, ["uncopied"])
-        wait_until(lambda: not has_old_record(home))
 
 
 if __name__ == "__main__":

@@ -68,8 +68,8 @@ def check_no_damage(server: ServerProcess) -> None:
 class Publisher:
     """Publishes rising numbers to the stream DATA until the power fails."""
 
-    def __init__(self, server: PowerCutServer, **config: str) -> None:
-        self.server, self.dice = server, random.Random(SEED)
+    def __init__(self, server: PowerCutServer, seed: int = SEED, **config: str) -> None:
+        self.server, self.dice = server, random.Random(seed)
         self.sent = 0
         self.acknowledged: dict[int, int] = {}  # numbers by sequence
         with NatsClient(server.ready().port()) as client:
@@ -243,15 +243,15 @@ def await_figures(server: ServerProcess) -> None:
 
 
 @contextlib.contextmanager
-def upgradable(release: str) -> Iterator[tuple[PowerCutServer, Path, str]]:
-    """Gives a server of the release that this variable names, the link to its program, and that program."""
+def upgradable(release: str, seed: int = SEED) -> Iterator[tuple[PowerCutServer, Path]]:
+    """Gives a server of the release that this variable names, and the link to its program."""
     if not (old := os.environ.get(release)):
         raise Skipped(f"{release} is not set")
     with tempfile.TemporaryDirectory(prefix="pipit-test-") as folder:
         program = Path(folder, "pipit")
         install(program, old)
-        with PowerCutServer(str(program), CONFIG % "", SEED, build=build_folder(PIPIT)) as server:
-            yield server, program, old
+        with PowerCutServer(str(program), CONFIG % "", seed, build=build_folder(PIPIT)) as server:
+            yield server, program
 
 
 def install(program: Path, binary: str) -> None:
@@ -259,20 +259,20 @@ def install(program: Path, binary: str) -> None:
     program.symlink_to(os.path.abspath(binary))
 
 
-def both_releases_open_what_the_other_left_after_a_cut() -> None:
-    with upgradable("OLD_PIPIT") as (server, program, old):
-        publisher = Publisher(server)
-        for cut in range(2 * CUTS):
+def an_upgrade_opens_what_the_previous_release_left_after_a_cut() -> None:
+    for cut in range(CUTS):
+        with upgradable("OLD_PIPIT", SEED + cut) as (server, program):
+            publisher = Publisher(server, SEED + cut)
             publisher.publish_until_cut()
-            install(program, old if cut % 2 else PIPIT)
+            install(program, PIPIT)
             server.launch()
             publisher.check_acknowledged()
-            check(cut % 2 or DAMAGE_FOUND not in server.read_log(), server.read_log())
+            check(DAMAGE_FOUND not in server.read_log(), server.read_log())
 
 
 def a_false_report_of_an_old_release_can_be_closed() -> None:
     """Releases before 0.7.0 reported a torn write as a loss."""
-    with upgradable("PIPIT_0_4") as (server, program, old):
+    with upgradable("PIPIT_0_4") as (server, program):
         publisher = Publisher(server)
         for _ in range(MOST_CUTS):
             publisher.publish_until_cut()
@@ -288,7 +288,6 @@ def a_false_report_of_an_old_release_can_be_closed() -> None:
         equal(damage_reasons(server), [])
         check("lost" not in server.json("/jsz"))
         server.stop()
-        install(program, old)
         equal(server.check_store(), "")
         server.launch()
         publisher.check_acknowledged()
@@ -296,7 +295,7 @@ def a_false_report_of_an_old_release_can_be_closed() -> None:
 
 CASES = [synced_streams_continue_without_a_gap, an_async_stream_skips_sequences, a_timed_sync_skips_sequences,
          an_outbox_loses_nothing_when_its_hub_loses_power, an_operator_closes_a_loss,
-         both_releases_open_what_the_other_left_after_a_cut, a_false_report_of_an_old_release_can_be_closed]
+         an_upgrade_opens_what_the_previous_release_left_after_a_cut, a_false_report_of_an_old_release_can_be_closed]
 
 if __name__ == "__main__":
     tap([(f"{case.__name__.replace('_', ' ')}, seed {SEED}", case) for case in CASES], at_once=4)

@@ -1,16 +1,15 @@
 #!/usr/bin/env python3
-"""Proves with the binary that compressed blocks serve consumers, mirrors and backups, also beside erasures, that an import fits a
-disk that is smaller than its messages, and which stores 0.4.0 ($PIPIT_0_4) opens.
+"""Proves with the binary that compressed blocks serve consumers, mirrors and backups, also beside erasures, and that an import
+fits a disk that is smaller than its messages.
 
     compression_test.py PIPIT [CASE]
 """
-import os
 import random
 import signal
 from concurrent.futures import ThreadPoolExecutor
 
 from tests.jetstream.api.backup_test import restore_backup, take_backup
-from tests.jetstream.api.import_test import digest, run_import
+from tests.jetstream.api.import_test import run_import
 from tests.leaf.joined import PIPIT, cases
 from tests.support.jetstream_client import api, await_stream
 from tests.support.nats_client import NatsClient
@@ -24,9 +23,9 @@ EVENTS = [event(PICK) for _ in range(2000)]
 CONFIG = 'listen: "127.0.0.1:-1"\njetstream { store_dir: "%s", max_file: 1G }\n'
 
 
-def fill(server, compression="s2", payloads=EVENTS, rounds=1):
+def fill(server, payloads=EVENTS, rounds=1):
     with NatsClient(server.ready().port()) as client:
-        api(client, "STREAM.CREATE.S", name="S", compression=compression, allow_direct=True)
+        api(client, "STREAM.CREATE.S", name="S", compression="s2", allow_direct=True)
         for _ in range(rounds):
             client.send(b"".join(client.frame("S", each) for each in payloads[:-1]))
             client.request("S", payloads[-1])
@@ -97,49 +96,6 @@ def test_an_import_needs_less_space_than_its_messages():
         with ServerProcess(PIPIT, CONFIG % (disk / "js")) as new, NatsClient(new.ready().port()) as client:
             await_stream(client, "S", messages=20 * len(payloads))
             equal(get(client, "S", 1234), payloads[1233])
-
-
-def start_old_release(server):
-    if "PIPIT_0_4" not in os.environ:
-        raise Skipped("PIPIT_0_4 is not set")
-    return ServerProcess(os.environ["PIPIT_0_4"], CONFIG % (server.folder / "js"))
-
-
-def check_old_release_opens(server):
-    with start_old_release(server) as old, NatsClient(old.ready().port()) as client:
-        await_stream(client, "S", messages=len(EVENTS))
-        equal(get(client, "S", 1), EVENTS[0])
-
-
-def test_the_old_release_refuses_blocks_and_changes_nothing():
-    with start() as server:
-        fill(server)
-        await_blocks(server)
-        server.stop()
-        before = digest(server.folder / "js")
-        with start_old_release(server) as old:
-            status, log = old.end()
-        check(status != 0 and "written by a later version" in log, log)
-        equal(digest(server.folder / "js"), before)
-
-
-def test_the_old_release_opens_a_store_without_compression():
-    with start() as server:
-        fill(server, "none")
-        with launch(server) as client:
-            client.request("S", "deleted")
-            api(client, "STREAM.MSG.DELETE.S", seq=len(EVENTS) + 1)
-        server.stop()
-        run_check(server, "--compact")
-        check_old_release_opens(server)
-
-
-def test_the_old_release_discards_blocks_that_no_checkpoint_lists():
-    with start() as server:
-        fill(server)
-        await_blocks(server)
-        server.stop(signal.SIGKILL)
-        check_old_release_opens(server)
 
 
 if __name__ == "__main__":

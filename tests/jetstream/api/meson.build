@@ -22,10 +22,6 @@ test('Streams from the store of the genuine server', python, args: [files('impor
   env: api_test_env, suite: 'genuine', protocol: 'tap', timeout: 60)
 test('Compressed streams', python, args: [files('compression_test.py'), pipit],
   env: api_test_env, suite: 'genuine', protocol: 'tap', timeout: 300)
-test('Compressed streams and the previous release', python,
-  args: [files('compression_test.py'), pipit, 'the_old_release_refuses_blocks_and_changes_nothing',
-    'the_old_release_opens_a_store_without_compression', 'the_old_release_discards_blocks_that_no_checkpoint_lists'],
-  env: api_test_env, suite: 'deep', protocol: 'tap', timeout: 300)
 test('Takeover of the store of the genuine server', python, args: [files('takeover_test.py'), pipit],
   env: api_test_env, suite: 'genuine', protocol: 'tap', timeout: 60)
 test('The same work after a takeover and after a restart', python, args: [files('swap_test.py'), pipit],

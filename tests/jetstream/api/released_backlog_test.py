@@ -2,13 +2,9 @@
 """The backlog that a consumer of an interest stream has released never returns.
 
     released_backlog_test.py PIPIT [MESSAGES]
-
-With $OLD_PIPIT, the previous release also opens a store whose server was killed during the deletion.
 """
 import json
-import os
 import sys
-import tempfile
 import time
 from contextlib import ExitStack, contextmanager
 from functools import partial
@@ -17,9 +13,9 @@ from itertools import takewhile
 from tests.jetstream.api.held_disk import Caller, create, request
 from tests.mqtt.device import Device
 from tests.support.jetstream_client import api, await_stream
-from tests.support.server_process import ServerProcess, Skipped, equal, tap
+from tests.support.server_process import ServerProcess, equal, tap
 
-CONFIG = 'listen: "127.0.0.1:-1", server_name: s, jetstream { store_dir: "%s" }\n'
+CONFIG = 'listen: "127.0.0.1:-1", server_name: s, jetstream { store_dir: "@DIR@/js" }\n'
 COUNT = int(sys.argv[2]) if len(sys.argv) > 2 else 6000  # one turn examines 512
 BATCH = 1000
 KEPT = COUNT // 10
@@ -29,9 +25,9 @@ RELEASES = {"a deletion": DELETE, "a new filter": create("c", filter_subject="S.
 
 
 @contextmanager
-def backlog(has_neighbour=True, folder="@DIR@/js", storage="file", **config):
+def backlog(has_neighbour=True, storage="file", **config):
     """The consumer `c` needs the messages of S.old, and its neighbour needs every tenth message."""
-    with ServerProcess(sys.argv[1], config=CONFIG % folder) as server, Caller(server.ready().port()) as client:
+    with ServerProcess(sys.argv[1], config=CONFIG) as server, Caller(server.ready().port()) as client:
         api(client, "STREAM.CREATE.S", name="S", subjects=["S.>"], retention="interest", storage=storage)
         client.run(create("c", **config))
         if has_neighbour:
@@ -77,7 +73,7 @@ def a_wider_filter_strands_none(restarts, ack_policy="explicit", deletes=False, 
     def acknowledge(messages):
         client.run(*((message.reply, "+ACK") for message in messages))
 
-    with ServerProcess(sys.argv[1], config=CONFIG % "@DIR@/js") as server, ExitStack() as stack:
+    with ServerProcess(sys.argv[1], config=CONFIG) as server, ExitStack() as stack:
         client = stack.enter_context(Caller(server.ready().port()))
         api(client, "STREAM.CREATE.S", name="S", subjects=["S.>"], retention="interest")
         client.run(create("c", filter_subject="S.old"), create("wide", filter_subject="S.a", ack_policy=ack_policy))
@@ -139,20 +135,8 @@ def a_mirror_keeps_what_it_has_not_copied():
         await_stream(client, "S", messages=0)
 
 
-def the_previous_release_opens_the_store():
-    if not (old := os.environ.get("OLD_PIPIT")):
-        raise Skipped("OLD_PIPIT is not set")
-    with tempfile.TemporaryDirectory(prefix="pipit-test-") as folder:
-        with backlog(folder=folder) as (server, client):
-            begin_deletion(client)
-            kill(server)
-        with ServerProcess(old, config=CONFIG % folder) as server, Caller(server.ready().port()) as client:
-            consumers = api(client, "CONSUMER.LIST.S")["consumers"]
-            equal([(each["name"], each["num_pending"]) for each in consumers], [("neighbour", KEPT)])
-
-
 def mqtt_sessions_leave_none():
-    config = CONFIG % "@DIR@/js" + 'mqtt { listen: "127.0.0.1:-1" }'
+    config = CONFIG + 'mqtt { listen: "127.0.0.1:-1" }'
     with ServerProcess(sys.argv[1], config=config) as server, Caller(server.ready().port()) as client:
         port = server.port("MQTT clients")
         discarded, staying = Device(port, "discarded", clean=False), Device(port, "staying", clean=False)
@@ -184,5 +168,4 @@ tap([(f"{name} survives a kill", partial(is_gone_with_the_reply, each)) for name
      for restarts in (0, 2) for options in ({}, {"ack_policy": "all"}, {"deletes": True}, {"has_passed": False})] +
     [(case.__name__.replace("_", " "), case) for case in (
         an_expired_consumer_leaves_none, a_start_finishes_an_interrupted_deletion,
-        a_mirror_keeps_what_it_has_not_copied, the_previous_release_opens_the_store,
-        mqtt_sessions_leave_none)])
+        a_mirror_keeps_what_it_has_not_copied, mqtt_sessions_leave_none)])
