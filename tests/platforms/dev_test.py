@@ -12,6 +12,7 @@ from pathlib import Path
 from tests.support.server_process import check, equal, tap
 
 ROOT = Path(__file__).resolve().parents[2]
+FILES = "dev", "server/package/dev/versions.sh", "server/package/dev/installer.sh", "bench/choose.sh"
 MESON = 'echo "meson $* by $CXX"; mkdir -p "$2"; : >"$2/build.ninja"'
 NINJA = r'''echo "ninja $*"; printf '#!/bin/sh\necho "broker $*"' >"$2/pipit"; chmod +x "$2/pipit"'''
 
@@ -20,15 +21,18 @@ def dev(command, programs):
     """Returns the exit status and the output."""
     with tempfile.TemporaryDirectory(prefix="pipit-dev-") as name:
         folder = Path(name)
-        shutil.copy(ROOT / "dev", folder)
+        for file in FILES:
+            (folder / file).parent.mkdir(parents=True, exist_ok=True)
+            shutil.copy(ROOT / file, folder / file)
         (folder / "bin").mkdir()
-        for program in "cat", "chmod", "dirname", "env", "mkdir", "rm":
+        for program in "cat", "chmod", "dirname", "env", "mkdir", "rm", "sort":
             (folder / "bin" / program).symlink_to(shutil.which(program))
         for program, script in programs.items():
             (folder / "bin" / program).write_text(f"#!/bin/sh\n{script}\n")
             (folder / "bin" / program).chmod(0o755)
-        done = subprocess.run([shutil.which("bash"), folder / "dev", command], env={"PATH": f"{folder}/bin"},
-                              stdout=subprocess.PIPE, stderr=subprocess.STDOUT, text=True, check=False)
+        done = subprocess.run([shutil.which("bash"), folder / "dev", *command.split()], cwd=folder / "bin",
+                              env={"PATH": f"{folder}/bin"}, stdout=subprocess.PIPE, stderr=subprocess.STDOUT, text=True,
+                              check=False)
     return done.returncode, done.stdout
 
 
@@ -55,6 +59,21 @@ def tests_need_only_gcc():
     status, said = dev("test", {"meson": MESON, "ninja": "", "python3": 'echo "python3 $*"'})
     check(status == 0 and " by c++\n" in said and "python3 -m tests.tidy.run_step quick" in said, said)
     check("not found" not in said and "sanitize" not in said and "werror" not in said, said)
+
+
+def only_the_tests_need_a_recent_python():
+    for version, is_enough in ("3.9.6", False), ("3.10.13", False), ("3.11.2", True), ("3.15.1", True):
+        programs = {"meson": MESON, "ninja": NINJA, "python3": f"echo Python {version}"}
+        equal(dev("run", programs)[0], 0)
+        status, said = dev("test", programs)
+        equal([status == 0, "meson setup" in said], [is_enough, is_enough])
+        check(is_enough or "needs Python 3.11 or newer" in said and f"/bin/python3 is Python {version}" in said, said)
+
+
+def a_benchmark_reads_files_in_the_callers_folder():
+    ninja = r'''mkdir -p "$2/bench"; printf '#!/bin/sh\necho "ran in $PWD with $*"' >"$2/$5"; chmod +x "$2/$5"'''
+    status, said = dev("bench routing subjects.txt", {"meson": MESON, "ninja": ninja})
+    check(status == 0 and "/bin with subjects.txt\n" in said, said)
 
 
 def installs_where_it_may():
@@ -93,6 +112,8 @@ tap([*((f"names the packages for {manager}", partial(names_the_packages, manager
        [("apt-get", "libuv1-dev"), ("dnf", "libuv-devel"), ("pacman", "libwslay"), ("apk", "libuv-dev"), ("brew", "libuv")]),
      ("goes on if they are there", goes_on_if_they_are_there),
      ("the tests need only g++", tests_need_only_gcc),
+     ("only the tests need a recent Python", only_the_tests_need_a_recent_python),
+     ("a benchmark reads files in the caller's folder", a_benchmark_reads_files_in_the_callers_folder),
      ("installs where it may, and else goes on", installs_where_it_may),
      ("the memory limits the compilers", the_memory_limits_the_compilers),
      ("only the demo needs npm", only_the_demo_needs_npm),

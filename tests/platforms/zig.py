@@ -3,7 +3,7 @@ from server.package.dist import libraries
 from server.package.dist.commands import ROOT, output_of
 from server.package.dist.toolchain import Toolchain
 
-TOOLS = ROOT / "build/platforms/tools/bin"  # `./dev platforms` installs tools.txt there
+TOOLS = ROOT / "build/platforms/tools/bin"  # `./dev platforms` installs zig and meson there
 LEFT_OUT = ("bcrypt", "deflate")
 
 

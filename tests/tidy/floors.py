@@ -17,7 +17,7 @@ from tests.support.project_files import TOP_LEVEL, project_files
 
 ASK_LINES = 600  # past this a file is listed: did two ideas move in together?
 MAX_LINES = 800
-CODE = {".h", ".cc", ".c", ".py", ".mjs", ".html"}
+CODE = {".h", ".cc", ".c", ".py", ".mjs", ".html", ".sh"}
 NO_NOUN = {"utils", "util", "common", "helpers", "helper", "misc"}
 
 VOCABULARY = "server/include/pipit/"
