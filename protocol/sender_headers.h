@@ -16,9 +16,11 @@ namespace pipit::proto {
 inline constexpr std::string_view kSenderHeader = "Pipit-User",
                                   kRequesterHeader = "Pipit-Requester";
 
+inline constexpr std::string_view kMqttResponseHeader = "Nmqtt-Response",
+                                  kStalledHeader = "Nats-Consumer-Stalled";
 // Headers whose value is a subject to which the server, or a receiving client library, publishes.
 inline constexpr std::string_view kDestinationHeaders[] = {
-    "Nats-Trace-Dest", "Nats-Schedule-Target", "Nmqtt-Response", "Nats-Consumer-Stalled"};
+    "Nats-Trace-Dest", "Nats-Schedule-Target", kMqttResponseHeader, kStalledHeader};
 
 // Reads the lines of any bytes that a client has sent as a header block. Client libraries disagree about malformed blocks,
 // so it finds every header that one of them might see: a line ends at CR or LF, and an empty line does not end the block.

@@ -158,7 +158,9 @@ std::optional<ApiError> check_destinations(std::string_view headers, const Strea
   if (config.metadata.contains(kMqttDeliverKey))
     return not_permitted("this user may not set pipit.mqtt_deliver");
   if (!config.republish) return std::nullopt;
-  return check_destination(headers, proto::pattern_of_results(config.republish->destination));
+  const std::string& destination = config.republish->destination;
+  if (auto fault = check_destination(headers, destination)) return fault;
+  return check_destination(headers, proto::pattern_of_results(destination));
 }
 
 std::optional<ApiError> check_restore(std::string_view headers) {

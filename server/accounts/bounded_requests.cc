@@ -78,10 +78,12 @@ std::string requester_of(std::string_view subject, std::string_view permitted,
 }
 
 bool may_name_destinations(std::string_view subject) {
-  return subject.starts_with("$JS.") &&
-         starts_with_any(api_endpoint_of(subject),
-                         {"CONSUMER.CREATE.", "CONSUMER.DURABLE.CREATE.", "STREAM.CREATE.",
-                          "STREAM.UPDATE.", "STREAM.RESTORE.", "STREAM.SNAPSHOT."});
+  constexpr std::string_view kEndpoints[] = {".CONSUMER.CREATE.", ".CONSUMER.DURABLE.CREATE.",
+                                             ".STREAM.CREATE.",   ".STREAM.UPDATE.",
+                                             ".STREAM.RESTORE.",  ".STREAM.SNAPSHOT."};
+  const auto contains = [subject](std::string_view part) { return subject.contains(part); };
+  // All of them have these letters, so most subjects need only one search.
+  return contains("REA") && std::ranges::any_of(kEndpoints, contains);
 }
 
 bool needs_permit(std::string_view subject) {

@@ -17,7 +17,8 @@ namespace pipit {
 // Requires: rights.bounds_replies().
 std::string requester_of(std::string_view subject, std::string_view permitted,
                          std::string_view identity, const PermissionSet& rights);
-// True for the requests whose body can contain a deliver subject or `republish`.
+// True for the requests whose body can contain a deliver subject or `republish`. They may have any prefix, because another server
+// may import the API under it.
 bool may_name_destinations(std::string_view subject);
 // Whether a message on `subject` can start deliveries that last or repeat, so that it needs the header Pipit-Permit.
 bool needs_permit(std::string_view subject);

@@ -55,6 +55,13 @@ bool may_match_inboxes(std::string_view rule) {
          (first == "*" || first == ">" || proto::is_inbox(first));
 }
 
+// True for a request whose wildcards JetStream reads as a filter. An import may give it any prefix.
+bool is_request_with_filter(std::string_view subject) {
+  return (subject.contains('*') || subject.ends_with('>')) &&
+         (subject.contains(".DIRECT.GET.") || subject.contains(".CONSUMER.CREATE.")) &&
+         proto::is_valid_subject(subject);
+}
+
 using SharedInboxes = SubjectRules::SharedInboxes;
 
 SharedInboxes shared_inboxes_of(PermissionSet::Holder holder) {
@@ -261,7 +268,7 @@ PermissionSet::PermissionSet(const Permissions& permissions, bool filters, Holde
       max_consumers_(permissions.max_consumers),
       holder_(holder),
       filters_(filters),
-      is_confined_(permissions.reply.empty() && restricts_publish(permissions)),
+      restricts_publish_(pipit::restricts_publish(permissions)),
       restricts_subscribe_(!subscribe_deny_.empty() ||
                            (!subscribe_allow_.empty() && !subscribe_allow_.find(">", false))) {
   if (!permissions.reply.empty()) replies_ = std::make_unique<SubjectRules>(permissions.reply);
@@ -306,10 +313,7 @@ std::string_view PermissionSet::original_of(std::string_view subject) const {
 }
 
 bool PermissionSet::may_publish(std::string_view subject) const {
-  // JetStream reads a wildcard in a request's subject as a filter.
-  if (subject.starts_with("$JS.") && !subject.starts_with("$JS.ACK.") &&
-      proto::has_wildcard(subject) && proto::is_valid_subject(subject))
-    return may_publish_all(subject);
+  if (is_request_with_filter(subject)) return may_publish_all(subject);
   const bool allowed =
       publish_allow_.empty() ? max_responses_ == 0 : publish_allow_.find(subject, true);
   if (!allowed || publish_deny_.find(subject, true)) return false;
@@ -360,10 +364,10 @@ bool PermissionSet::may_publish(std::string_view subject) const {
 }
 
 bool PermissionSet::may_reply_to(std::string_view subject) const {
-  if (replies_ == nullptr && !is_confined_) return true;
-  if (is_confined_ || replies_to_inboxes_)
+  if (replies_ == nullptr && !restricts_publish_) return true;
+  if (is_confined() || replies_to_inboxes_)
     return (proto::is_inbox(subject) && !has_empty_token(subject) && may_read(subject)) ||
-           (is_confined_ && may_publish(subject));
+           (is_confined() && may_publish(subject));
   if (replies_->find(subject, true)) return true;
   const std::string_view rest = proto::after_unreserved(subject);
   return !rest.empty() && replies_->find(std::string(proto::kAnyUnreserved).append(rest), true);

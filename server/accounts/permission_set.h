@@ -96,6 +96,7 @@ class PermissionSet : public std::enable_shared_from_this<PermissionSet> {
 
   // `subject` is a literal: a wildcard in it is plain text, except in a request to JetStream.
   bool may_publish(std::string_view subject) const;
+  bool restricts_publish() const { return restricts_publish_; }
   // True if only a `deny` rule keeps the holder from publishing to `subject`.
   bool excepts_from_publish(std::string_view subject) const {
     return !publish_deny_.empty() && !may_publish(subject) &&
@@ -124,7 +125,7 @@ class PermissionSet : public std::enable_shared_from_this<PermissionSet> {
   bool bounds_replies() const { return replies_ != nullptr; }
   // True if `publish` is restricted, and there is no `reply` list. The holder may then make others send only to subjects that
   // it may publish to, and to inboxes that it may read.
-  bool is_confined() const { return is_confined_; }
+  bool is_confined() const { return restricts_publish_ && !bounds_replies(); }
   // Whether the holder may make others send to the literal `subject`.
   bool may_reply_to(std::string_view subject) const;
   // The same for the target of a schedule. A visitor may also choose a subject that it may publish to.
@@ -174,7 +175,7 @@ class PermissionSet : public std::enable_shared_from_this<PermissionSet> {
   std::unique_ptr<const SubjectRules> replies_;  // null: all are allowed
   int64_t max_responses_, responses_expire_ns_, max_consumers_;
   Holder holder_;
-  bool filters_, is_confined_, restricts_subscribe_, has_templates_ = false;
+  bool filters_, restricts_publish_, restricts_subscribe_, has_templates_ = false;
   bool replies_to_inboxes_ = false;  // see kReadableInboxes
   mutable MemoryCharge charge_;      // changed only by whoever empties unowned_bytes_
   mutable std::atomic<size_t> unowned_bytes_{0};

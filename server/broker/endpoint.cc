@@ -4,6 +4,7 @@
 
 #include "protocol/quote.h"
 #include "protocol/subject_bytes.h"
+#include "server/accounts/bounded_requests.h"
 #include "server/address/host_port.h"
 #include "server/broker/api_destinations.h"
 #include "server/broker/broker.h"
@@ -171,7 +172,7 @@ Endpoint::Refusal Endpoint::check_rights(const proto::Message& message) {
     count_violation(message.subject);
     return Refusal::no_right;
   }
-  return sender_rules_.is_confined && message.subject.starts_with('$') &&
+  return sender_rules_.is_confined && may_name_destinations(message.subject) &&
                  refuse_api_destination(*this, message)
              ? Refusal::reported
              : Refusal::none;
@@ -227,7 +228,8 @@ bool Endpoint::refuse_as_sender(const proto::Message& message) {
 bool Endpoint::publish_inspected(const proto::Message& given, const net::SlabRef& given_slab,
                                  bool by_wire) {
   if (refuse_as_sender(given)) return true;
-  const bool checks_sender = sender_rules_.any != 0 || account_->guards_senders();
+  const bool checks_sender =
+      sender_rules_.any != 0 || sender_rules_.is_confined || account_->guards_senders();
   // MQTT has written the header before it stored the message, which may be one of an earlier user of the session.
   const bool rewrites = checks_sender && way_.protocol != Protocol::mqtt;
   const MessageSender from = sender();

@@ -318,7 +318,9 @@ class Endpoint : private Pauses::Reader {
   bool needs_inspection(const proto::Message& message) const {
     return (message.header_size | sender_rules_.any) != 0 &&
            ((account_->inspects_headers() | sender_rules_.any) != 0 ||
-            message.headers().find(TraceRequest::kDestination) != std::string_view::npos);
+            message.headers().find(TraceRequest::kDestination) != std::string_view::npos ||
+            (sender_rules_.is_confined &&
+             message.headers().find(proto::kMqttResponseHeader) != std::string_view::npos));
   }
   // Publishes a message that needs_inspection(), or refuses it. False: it is an ordinary one, and nothing was done.
   bool publish_inspected(const proto::Message& given, const net::SlabRef& given_slab, bool by_wire);

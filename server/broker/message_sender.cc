@@ -13,6 +13,7 @@
 #include "protocol/header_edit.h"
 #include "protocol/headers.h"
 #include "protocol/jetstream/ack_subject.h"
+#include "protocol/jetstream/bucket_subjects.h"
 #include "protocol/jetstream/expected_id.h"
 #include "protocol/jetstream/outbox_batch.h"
 #include "protocol/limits.h"
@@ -27,6 +28,7 @@
 #include "server/broker/endpoint.h"
 #include "server/broker/reactor.h"
 #include "server/broker/reserved_names.h"
+#include "server/broker/trace/trace_request.h"
 #include "transport/loop.h"
 
 namespace pipit {
@@ -63,11 +65,6 @@ void remove_unportable_status(std::string& block) {
     block.erase(space, line.size() - space);
 }
 
-// True for a subject of a key-value bucket or an object store, also in the API of a domain.
-bool is_bucket_subject(std::string_view subject) {
-  return subject.starts_with("$KV.") || subject.starts_with("$O.") || subject.starts_with("$JS.");
-}
-
 // Writes the sender's permit for `subject` into the header `name`. False: it needs none.
 bool add_permit(const MessageSender& sender, std::string& headers, std::string_view name,
                 std::string_view subject) {
@@ -94,6 +91,7 @@ SenderRules MessageSender::renew_rules(SenderSettings own, bool is_closing) cons
   else if (rules.any != 0)
     broker.permits.remove(publisher);
   SenderRules now;
+  now.is_restricted = rights != nullptr && rights->restricts_publish();
   now.is_confined = rights != nullptr && rights->is_confined();
   now.is_named = own.is_named || port_names_senders(options, way);
   now.drops_sender = now.is_named || own.is_visitor;
@@ -160,9 +158,10 @@ bool MessageSender::may_reply_to(std::string_view subject) const {
 
 bool MessageSender::forbids(const proto::LenientHeaders& line, std::string_view subject) const {
   const std::string_view value = line.value();
-  if (value.empty()) return false;
+  if (value.empty() || value == TraceRequest::kDisabled) return false;
   // Other streams allow rollups only if their operator has chosen so.
-  if (line.is(kRollupHeader)) return proto::lowered(value) == "all" && is_bucket_subject(subject);
+  if (line.is(kRollupHeader))
+    return proto::lowered(value) == "all" && js::is_bucket_subject(subject);
   if (line.is(kScheduleSourceHeader)) return !rights->may_read(value);
   return std::ranges::any_of(proto::kDestinationHeaders,
                              [&line](std::string_view name) { return line.is(name); }) &&
@@ -181,12 +180,18 @@ std::optional<std::string> MessageSender::rewrite_headers(std::string_view heade
   const bool drops_sender = !rules.is_trusted && (rules.drops_sender || account.guards_senders());
   // A leaf node writes this header for its own clients, who would escape their restrictions without it.
   const bool drops_requester = has_reply_list() || (drops_sender && !is_leaf());
-  if (!is_visitor() && !(drops_sender && proto::may_name_sender(headers))) return std::nullopt;
+  // A service may copy the headers of an MQTT request into its own messages.
+  const bool drops_response = rules.is_confined && way.protocol != Protocol::mqtt && !is_leaf() &&
+                              headers.find(proto::kMqttResponseHeader) != std::string_view::npos;
+  if (!is_visitor() && !drops_response && !(drops_sender && proto::may_name_sender(headers)))
+    return std::nullopt;
 
   bool has_sender = false;
   std::string block = proto::block_of_lines(headers, [&](const proto::LenientHeaders& line) {
     if (is_visitor() && (!proto::is_utf8(line.line()) || line.is(js::kVisitorHeader) ||
                          (!is_leaf() && line.is(kOutboxMarkHeader))))
+      return false;
+    if (drops_response && line.is(proto::kMqttResponseHeader) && !may_reply_to(line.value()))
       return false;
     const bool is_sender = line.is(proto::kSenderHeader);
     const bool is_requester = line.is(proto::kRequesterHeader) || line.is(proto::kPermitHeader);

@@ -30,9 +30,10 @@ struct SenderRules {
   // 1 if is_named is set, or the publisher has a `reply` list or a rate. It is an integer so that
   // one branch can test it together with the header size.
   uint8_t any = 0;
-  bool is_confined : 1 = false;  // see PermissionSet::is_confined()
-  bool is_named : 1 = false;     // the server writes its identity into Pipit-User
-  bool is_trusted : 1 = false;   // its own Pipit-User stays
+  bool is_restricted : 1 = false;  // its `publish` is
+  bool is_confined : 1 = false;    // see PermissionSet::is_confined()
+  bool is_named : 1 = false;       // the server writes its identity into Pipit-User
+  bool is_trusted : 1 = false;     // its own Pipit-User stays
   bool drops_sender : 1 =
       false;  // otherwise that header is removed, even if the account does not guard it
 };
@@ -59,7 +60,8 @@ struct MessageSender {
   // Returns the name of a header in `message` that this publisher may not send, or an empty view.
   std::string_view forbidden_header(const proto::Message& message) const;
 
-  // Returns `headers` with its own Pipit-User, or without a forged one. Nothing: they stay as they are.
+  // Returns `headers` with its own Pipit-User, or without a forged one, and without a forbidden MQTT response topic.
+  // Nothing: they stay as they are.
   std::optional<std::string> rewrite_headers(std::string_view headers) const;
   // If JetStream has to know its `reply` list or its rate for `subject`, this writes the header Pipit-Requester,
   // Pipit-Permit or both, and returns true. `permitted`: see requester_of().

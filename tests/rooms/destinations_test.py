@@ -122,8 +122,44 @@ def test_a_filter_in_a_request_stays_within_the_permission():
         equal({request: not ann.error_of("$JS.API." + request) for request in requests}, requests)
 
 
+def test_a_delivery_changes_only_its_own_key_of_a_bucket():
+    with with_users() as server, User(server.port(), "app") as app:
+        api(app, "STREAM.CREATE.KV_shared", name="KV_shared", subjects=["$KV.shared.>"], allow_rollup_hdrs=True)
+        api(app, "STREAM.CREATE.S", name="S", subjects=["in.*"], allow_rollup_hdrs=True,
+            subject_transform={"src": "in.*", "dest": "$KV.shared.$1"})
+        app.request("$KV.shared.ben", b"kept")
+        app.request("in.ben", b"wipes", header_block([(b"Nats-Rollup", b"all")]))
+        app.request("in.ben", b"forged")
+        app.subscribe("$KV.shared.ann")
+        api(app, "CONSUMER.CREATE.S", push("$KV.shared.ann"))
+        await_stream(app, "KV_shared", last_seq=2)
+        equal([api(app, "STREAM.MSG.GET.KV_shared", seq=seq)["message"]["subject"] for seq in (1, 2)],
+              ["$KV.shared.ben", "$KV.shared.ann"])
+
+
+def test_a_service_may_copy_the_headers_of_a_request():
+    copied = header_block([(b"Nmqtt-Response", b"doors.open"), (b"Nats-Trace-Dest", b"trace disabled"), (b"Kept", b"1")])
+    with with_users(SHOP) as server, User(server.port(), "shop") as shop, User(server.port(), "app") as app:
+        app.subscribe("shop.feed")
+        equal(shop.error_of("shop.feed", headers=copied), "")
+        equal(app.next().headers, copied.replace(b"Nmqtt-Response: doors.open\r\n", b""))
+
+
+def test_the_rules_hold_under_any_prefix_of_the_api():
+    rules = user("ann", publish=["far.CONSUMER.CREATE.S", "far.DIRECT.GET.S.a.*", "far.$KV.shared.ann"])
+    with with_users(rules) as server, User(server.port(), "ann") as ann:
+        check(REMEDY in ann.api_error("far.CONSUMER.CREATE.S", push("doors.open")))
+        check(ann.error_of("far.DIRECT.GET.S.a.>"))
+        check("Nats-Rollup" in ann.error_of("far.$KV.shared.ann", headers=header_block([(b"Nats-Rollup", b"all")])))
+
+
 def test_a_link_delivers_only_stored_subjects_that_it_may_publish():
-    with with_users(user("edge", publish=["doors.garage.*", "_INBOX.>"])) as hub, User(hub.port(), "app") as app:
+    for more in ({}, {"reply": [">"]}):
+        check_deliveries_of_link(user("edge", publish=["doors.garage.*", "_INBOX.>"], **more))
+
+
+def check_deliveries_of_link(edge):
+    with with_users(edge) as hub, User(hub.port(), "app") as app:
         app.subscribe("doors.>")
         inbox = app.new_inbox().decode()
         leaf = Client(leaf_port(hub), name="edge", server_id="EDGE", headers=True, user="edge", **{"pass": "edge"})
@@ -237,6 +273,7 @@ def test_a_visitors_stream_stores_only_what_it_may_read():
                ("KV_ann", {"subjects": ["$KV.anna.>"]}, False), ("A", {"subjects": ["chat.ann.*", "payroll"]}, False),
                ("B", {"subjects": ["chat.*"]}, False), ("B", {"subjects": ["_INBOX.>"]}, False),
                ("B", {"subjects": ["jobs.a"]}, False), ("OWN", {"sources": [{"name": "A"}]}, False),
+               ("OWN", {"republish": {"src": "OWN", "dest": "_INBOX.q.{{.x\x01"}}, False),
                ("B", {"mirror": {"name": "A"}}, False), ("OWN", {"subject_transform": {"src": "OWN", "dest": "chat.a"}}, False)]
     with visitors(publish=["$JS.API.STREAM.>"], subscribe=readable) as server:
         with User(server.port(), "", auth_token=hs256_token()) as ann:

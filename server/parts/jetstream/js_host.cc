@@ -11,9 +11,11 @@
 
 #include "jetstream/runtime/publish_results.h"
 #include "protocol/api_subjects.h"
+#include "protocol/ascii.h"
 #include "protocol/headers.h"
 #include "protocol/jetstream/ack_subject.h"
 #include "protocol/jetstream/acked_copy.h"
+#include "protocol/jetstream/bucket_subjects.h"
 #include "protocol/jetstream/outbox_batch.h"
 #include "protocol/jetstream/outbox_copy.h"
 #include "protocol/mqtt/queue_name.h"
@@ -127,6 +129,10 @@ bool is_kept_from_bans(const Account& account, std::string_view pattern,
          (changes_bans_bucket(pattern) || changes_bans_bucket(message.subject));
 }
 
+bool rolls_up_all(std::string_view headers) {
+  return proto::lowered(proto::header_value(headers, "Nats-Rollup").value_or("")) == "all";
+}
+
 // Whether the message reaches a subscriber for which `is_meant` is true.
 template <class Predicate>
 bool is_reached(const Delivery::Destination& destination, const Predicate& is_meant) {
@@ -236,8 +242,13 @@ JsHost::~JsHost() { reactor_.timers().cancel(wake_timer_); }
       is_kept_from_bans(account(), sub->subject(), message, passed.from))
     return nullptr;
   js::Receiver* const receiver = receivers_[sub->slot];
+  // The user who has chosen this subject may write only that key of a bucket.
+  const bool is_for_bucket = message.for_client && js::is_bucket_subject(message.routed_subject());
+  if (is_for_bucket && rolls_up_all(message.headers())) [[unlikely]]
+    return nullptr;
   if (!message.to.empty() &&
-      is_renamed_by_import(reactor_.delivery().imports(account()), ref, message)) [[unlikely]]
+      (is_for_bucket || is_renamed_by_import(reactor_.delivery().imports(account()), ref, message)))
+      [[unlikely]]
     passed.to = message.to;
   if (!adapt_for(*receiver, ref, message, passed)) return nullptr;
   if (sub->subject().starts_with(js::kAckedCopies) && !unwrap_acked_copy(ref, message, passed))

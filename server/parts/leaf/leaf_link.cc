@@ -21,6 +21,7 @@
 #include "protocol/subject_bytes.h"
 #include "protocol/to_size.h"
 #include "protocol/writer.h"
+#include "server/accounts/bounded_requests.h"
 #include "server/accounts/lower_limit.h"
 #include "server/broker/api_destinations.h"
 #include "server/broker/broker.h"
@@ -477,7 +478,7 @@ void LeafLink::on_message() {
     // The leaf node cannot know whether a response is late or surplus, so the link stays open.
     if (!is_response) return refuse_publish(message, true);
   }
-  if (sender_rules_.is_confined && message.reply.starts_with(kAckReplies))
+  if (sender_rules_.is_restricted && message.reply.starts_with(kAckReplies))
     if (const proto::Message delivered = as_delivered(message);
         poses_as_forbidden_subject(sender(), delivered))
       return refuse_publish(delivered, true);
@@ -501,9 +502,10 @@ void LeafLink::on_message() {
   const HeldMessage* const other = mapped(message, *slab);
   const std::string_view sent = to;
   if (other != nullptr) use(*other);
-  if (sender_rules_.is_confined && (other != nullptr || to.starts_with('$'))) {
-    if (evades_deny_rule(sender(), sent, to)) return refuse_publish(message, true);
-    if (refuse_api_destination(*this, message)) return;
+  if (sender_rules_.is_restricted) {
+    if ((other != nullptr || to.starts_with('$')) && evades_deny_rule(sender(), sent, to))
+      return refuse_publish(message, true);
+    if (may_name_destinations(to) && refuse_api_destination(*this, message)) return;
   }
   if (is_inspected) [[unlikely]]
     use(inspected = sender().with_requester(message, *slab));

@@ -33,13 +33,14 @@ bool is_of_reader(std::string_view subject) {
 }
 
 bool may_have_destination_header(const proto::Message& message) {
-  return message.header_size > 0 && proto::may_affect_other_subjects(message.headers()) &&
-         !is_of_reader(message.subject);
+  return message.header_size > 0 && proto::may_affect_other_subjects(message.headers());
 }
 
 bool is_forbidden_header(const MessageSender& link, const LinkResponses* responses,
                          const proto::LenientHeaders& line, std::string_view subject) {
-  return link.forbids(line, subject) &&
+  // A reader answers this header of a heartbeat.
+  return (!is_of_reader(subject) || line.is(proto::kStalledHeader)) &&
+         link.forbids(line, subject) &&
          (responses == nullptr || !responses->awaits(line.value(), link.reactor.now_ns()));
 }
 

@@ -21,13 +21,15 @@ namespace pipit {
 bool hides_reply(const PermissionSet* rights, std::string_view subject,
                  const SubscriptionRecord& sub, const Delivery& delivery);
 
-// These four are for a confined link. `responses` is null without `allow_responses`.
+// These two are for a link with a restricted `publish`.
 // Subscribers and streams take a consumer's delivery for a message on its stored subject, which the link could make up.
 // So it needs the permission for that subject too, unless it delivers to an inbox, a mirror or a source.
 bool poses_as_forbidden_subject(const MessageSender& link, const proto::Message& delivered);
 // A link's rules are compared with the subject that it sends. Returns true if that subject, or `mapped`, which is the same after
 // the account's mappings, is another name for one that a `deny` rule excepts.
 bool evades_deny_rule(const MessageSender& link, std::string_view sent, std::string_view mapped);
+
+// These two are for a confined link. `responses` is null without `allow_responses`.
 bool names_forbidden_destination(const MessageSender& link, const LinkResponses* responses,
                                  const proto::Message& message);
 HeldMessage without_forbidden_destinations(const MessageSender& link,
