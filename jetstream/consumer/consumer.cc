@@ -427,7 +427,7 @@ bool Consumer::is_unused() {
   if (heard_) {
     // Nothing reports that a subscriber has left, so the threshold begins at the first check without it.
     constexpr int64_t kMinCheckNs = 25'000'000, kMaxCheckNs = 5'000'000'000;
-    plan(later(now, std::clamp(threshold / 5, kMinCheckNs, kMaxCheckNs)));
+    plan(later(now, std::max(threshold / 8, std::clamp(threshold / 5, kMinCheckNs, kMaxCheckNs))));
     return false;
   }
   Instant last = waiting_.active_at();

@@ -138,15 +138,18 @@ TEST_CASE_FIXTURE(Fixture, "a push consumer ends one threshold after its subscri
     config.inactive_threshold_ns = threshold;
     has_subscriber = true;
     const auto consumer = make(config);
-    for (const Instant end = at + 3 * threshold; at < end; at = consumer->next_at())
+    int checks = 0;
+    for (const Instant end = at + 3 * threshold; at < end; at = consumer->next_at(), ++checks)
       REQUIRE(consumer->run() != Consumer::Then::expire);
+    CHECK(checks <= 3 * 8 + 1);
     consumer->run();
     has_subscriber = false;
     const Instant left = at;
     do at = consumer->next_at();
     while (consumer->run() != Consumer::Then::expire);
     CHECK(at - left >= threshold);
-    CHECK(at - left <= threshold + std::clamp(threshold / 5, 25 * kMs, 5000 * kMs));
+    CHECK(at - left <=
+          threshold + std::max(threshold / 8, std::clamp(threshold / 5, 25 * kMs, 5000 * kMs)));
   }
 }
 
