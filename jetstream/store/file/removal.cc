@@ -150,6 +150,11 @@ Result<Receipt> FileStore::purge_through(StreamId id, const SubjectFilter& filte
   const bool all = filter.literal.empty() && !filter.matches;
   std::optional<uint64_t> matching;  // if it is known without a search
   Receipt receipt;
+  // With the lock. Any purge that leaves its stream empty counts as a full one.
+  const auto note_if_empty = [&](const auto& stream) {
+    if (reached == 0 && stream.messages == 0)
+      compaction_.purged().add(id, {stream.last_seq, receipt.ticket}, false, clock_.monotonic_ns());
+  };
   {
     const std::lock_guard lock(mutex_);
     auto stream = stream_of(id);
@@ -173,6 +178,7 @@ Result<Receipt> FileStore::purge_through(StreamId id, const SubjectFilter& filte
                                  clock_.monotonic_ns());
       return purged;
     }
+    note_if_empty(*stream.value());
     if (has_nothing) return receipt;
     const bool has_many = stream.value()->messages > kPurgedAtOnce;
     if (all && reached != 0 && has_many && is_near_live_end(*stream.value(), through))
@@ -212,6 +218,7 @@ Result<Receipt> FileStore::purge_through(StreamId id, const SubjectFilter& filte
     if (!put) return put;
     receipt.seq += put.value().seq;
     receipt.ticket = receipt.through = put.value().ticket;
+    note_if_empty(*stream.value());
     from = std::max(resume.value(), from + 1);
     if (piece == nullptr) continue;
     if (found.size() == kPurgedAtOnce) *piece = std::min(from, reached);

@@ -113,8 +113,8 @@ TEST_CASE("each kind of deletion leaves all files within the interval") {
 }
 
 TEST_CASE("the payloads of a deleted or purged stream leave all files within seconds") {
-  for (const std::string kind :
-       {"deleted", "purged", "drained, then deleted", "drained, then purged"}) {
+  for (const std::string kind : {"deleted", "purged", "purged by subject", "drained, then deleted",
+                                 "drained, then purged", "drained, then purged by subject"}) {
     for (const std::string way : {"running", "stopped", "killed", "killed after a checkpoint"}) {
       INFO(kind, ", ", way);
       Archive it;
@@ -127,8 +127,9 @@ TEST_CASE("the payloads of a deleted or purged stream leave all files within sec
         it.restart();
         it.pass_seconds(20);
       }
+      const SubjectFilter filter{.literal = kind.ends_with("by subject") ? "s" : ""};
       REQUIRE((kind.ends_with("deleted") ? it.store->delete_stream(it.id)
-                                         : it.store->purge(it.id, {}, 0, 0))
+                                         : it.store->purge(it.id, filter, 0, 0))
                   .ok());
       for (int i = 0; i < 30 && way == "killed after a checkpoint"; ++i)
         REQUIRE(it.store->append(it.archive, {"a", {}, std::string(6000, '.')}).ok());
@@ -177,7 +178,7 @@ TEST_CASE("frequent purges share their rewrites") {
     it.restart();
     int rewrites = 0;
     for (int64_t second = 0; second < 1300; second += period_s) {
-      REQUIRE(it.store->append(it.archive, {"a", {}, "kept"}).ok());
+      REQUIRE(it.store->append(it.archive, {"a", {}, std::string(6000, '.')}).ok());
       REQUIRE(it.append("s", "secret").ok());
       REQUIRE(it.store->purge(it.id, {}, 0, 0).ok());
       it.pass_seconds(period_s);
@@ -206,6 +207,32 @@ TEST_CASE_FIXTURE(Archive, "in an idle store, no deletion waits because of earli
     pass_seconds(11);
     CHECK(!has_secret("secret " + std::to_string(i)));
   }
+}
+
+TEST_CASE_FIXTURE(Archive, "a few bytes of a neighbour delay no deletion") {
+  restart();
+  for (int i = 0; i < 8; ++i) {
+    make({}, std::to_string(i).c_str());
+    REQUIRE(append("s", "secret").ok());
+    REQUIRE(store->append(archive, {"a", {}, "."}).ok());
+    REQUIRE(store->delete_stream(id).ok());
+    pass_seconds(11);
+    CHECK(!has_secret());
+  }
+}
+
+TEST_CASE_FIXTURE(Archive, "purges of an empty stream delay no deletion") {
+  restart();
+  REQUIRE(store->append(archive, {"a", {}, "."}).ok());
+  REQUIRE(store->purge(archive, {}, 0, 0).ok());
+  pass_seconds(11);
+  REQUIRE(append("s", "secret").ok());
+  REQUIRE(store->delete_stream(id).ok());
+  for (int i = 0; i < 3; ++i) {
+    REQUIRE(store->purge(archive, {}, 0, 0).ok());
+    pass_seconds(4);
+  }
+  CHECK(!has_secret());
 }
 
 TEST_CASE_FIXTURE(Archive, "a round that a backup has blocked is repeated") {

@@ -99,9 +99,10 @@ bool Compaction::search_some(FairMutex& store_lock, SegmentFiles& files) {
 }
 
 void Compaction::begin_rewriting(const State& state, int64_t monotonic_ns) {
+  // A few messages are too cheap to copy to delay the next deletion.
   const auto has_new_messages = [this](const auto& segment) {
-    return segment->live > 0 && !segment->sorted && segment->id >= round_ended_in_ &&
-           unfinished_.contains(segment->id);
+    return segment->live_bytes > segment->capacity / 16 && !segment->sorted &&
+           segment->id >= round_ended_in_ && unfinished_.contains(segment->id);
   };
   if (!round_.empty() && std::ranges::any_of(state.segments, has_new_messages))
     purged_.charge_round(monotonic_ns);

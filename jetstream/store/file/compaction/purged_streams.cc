@@ -44,7 +44,8 @@ void PurgedStreams::add(StreamId id, Purge purge, bool is_logged, int64_t now_ns
     has_unlogged_ = has_unlogged_ || !is_logged;
   }
   known = {std::max(known.through, purge.through), std::max(known.ticket, purge.ticket)};
-  quiet_at_ns_ = now_ns + kQuietNs;
+  // Purges of an empty stream are unlogged, and must not postpone the round for other streams.
+  quiet_at_ns_ = is_logged ? now_ns + kQuietNs : std::min(quiet_at_ns_, now_ns + kQuietNs);
   latest_at_ns_ = std::min(latest_at_ns_, now_ns + kRestNs);
 }
 

@@ -1,9 +1,9 @@
 // PurgedStreams: the deleted and fully purged streams whose payloads may still be in files, and the time of the compaction
 // round that removes them (compaction.h).
 //
-// A round begins 10 s after the latest deletion or purge, so that a series of them shares one. The first of a series waits for at
-// most 10 minutes. Rounds that rewrite what other streams have stored since the previous round are limited to one in 10 minutes,
-// after a burst of three.
+// A round begins 10 s after the latest logged deletion or purge, so that a series of them shares one. The first of a series waits
+// for at most 10 minutes. Rounds that rewrite more than 1/16 of a segment that other streams have stored since the previous round
+// are limited to one in 10 minutes, after a burst of three.
 //
 // The file `purged` carries the list across a checkpoint; a start finds later entries in the log, and begins a round at once.
 // If the file cannot be written, a restart leaves these payloads to the regular steps.
