@@ -32,7 +32,7 @@ authorization { users: [
   { user: outsider, password: x, permissions { subscribe { deny: ["lock.>"] } } }
   { user: member, password: x, permissions { subscribe: ["lock.> locks"] } } ] }
 """
-REFUSED = 5
+REFUSED, SESSION_EXPIRY = 5, 0x11
 
 
 @contextmanager
@@ -120,6 +120,22 @@ def case_a_session_without_filters_is_only_for_its_owner() -> None:
         resumes(server, "admin")
 
 
+def case_the_creator_gets_in_after_another_user() -> None:
+    with broker() as server:
+        for visitor in "admin", "wide":
+            leave_session(server, "lock", "lock/#")
+            device = connect(server, visitor)
+            equal(device.subscribe("lock", qos=1), [1])
+            device.goodbye()
+            for topic in "lock", "lock/code":
+                connect(server, "admin", "panel", clean=True).publish(topic, topic, qos=1)
+            restart(server)
+            is_refused(server, "guest")
+            equal(connect(server, "lock").next().payload, b"lock/code")
+        connect(server, "admin", clean=True, version=5, properties=[(SESSION_EXPIRY, 3600)]).goodbye()
+        is_refused(server, "lock")
+
+
 def case_a_client_without_a_stored_session_is_taken_over() -> None:
     with broker() as server:
         lock = connect(server, "lock", clean=True)
@@ -170,6 +186,7 @@ def case_an_unchecked_name_is_not_the_user_of_that_name() -> None:
         resumes(server, "lock")
         leave_session(server, "visitor", port=port)
         is_refused(server, "other", port=port)
+        resumes(server, "admin")
         resumes(server, "visitor", port=port)
 
 

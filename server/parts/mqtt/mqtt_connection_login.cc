@@ -279,7 +279,13 @@ void MqttConnection::begin(bool resumes) {
   (void)resize_window();
   note(ConnectionEvent::Kind::authenticated);
   send(connack(version_, resumes, Reason::success, connack_properties()));
-  if (queue_ != nullptr) resume();
+  if (queue_ != nullptr) {
+    note_user(queue_->session(), resumes,
+              {details().identity,
+               configured_login(admission_, reactor_.settings(), way_, details().user),
+               rights_.shared(), broker_.settings(), account().name});
+    resume();
+  }
   on_timer(reactor_.now_ns());
   pauses().resume(Pause::mqtt_session);
 }
@@ -289,8 +295,6 @@ void MqttConnection::resume() {
   Session& own = queue_->session();
   own.expiry_s = session_expiry_s_;
   const Origin self = origin();
-  own.access.set_login(configured_login(admission_, reactor_.settings(), way_, details().user));
-  own.access.set_identity(details().identity);
   (void)set_permissions(own, rights_.shared());
   mqtt_account_->upkeep().seats().be_present(own, &self);
   queue_->resume();

@@ -80,4 +80,18 @@ bool Claimant::is_same_user(const Claimant& other) const {
          (!identity.empty() || permissions == other.permissions);
 }
 
+void note_user(Session& session, bool resumes, const Claimant& user) {
+  SessionAccess& access = session.access;
+  const bool is_unrestricted = user.permissions == nullptr;
+  if (const std::optional<ConfiguredLogin> former = access.login();
+      resumes && is_unrestricted && former && access.identity().empty()) {
+    const auto theirs =
+        configured_permissions(*user.settings, *former, session.client_id, user.account);
+    if (theirs && *theirs != nullptr) return;
+  }
+  access.set_login(user.login);
+  if (!resumes || access.identity().empty() || !(is_unrestricted || user.login))
+    access.set_identity(user.identity);
+}
+
 }  // namespace pipit::mqtt

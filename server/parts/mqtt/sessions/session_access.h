@@ -36,7 +36,7 @@ class SessionAccess {
     if (details_ || !login->user.empty()) details().user = login->user;
   }
 
-  // The identity of the latest login (user_identity.h). Empty: it had none, or the record has none.
+  // The identity of an owner (user_identity.h, claimant.h). Empty: it had none, or the record has none.
   std::string_view identity() const { return details_ ? details_->identity : std::string_view(); }
   void set_identity(std::string_view identity) {
     if (details_ || !identity.empty()) details().identity = identity;
