@@ -342,11 +342,13 @@ Result<void> Server::Impl::reload(Options options, std::function<void()> done) {
   // An earlier reload may have raised a limit that cannot be lowered.
   if (fault.empty()) fault = unreloadable(broker_.settings()->options, options);
   if (!fault.empty()) return Error{Errc::invalid_argument, 0, kWhere, std::move(fault)};
+  const std::vector<std::string> closed = keep_ports_closed(broker_.settings()->options, options);
+  fault = refusal_of_opening(broker_.settings()->options, options);
+  if (!fault.empty()) return Error{Errc::invalid_argument, 0, kWhere, std::move(fault)};
   for (const auto& part : parts_) PIPIT_TRY(part->check_reload(options));
   PIPIT_TRY(listeners_.load_certificates(options));
   warn_of(memory_misfit(options, broker_.memory.limit()));
-  for (const std::string& text : keep_ports_closed(broker_.settings()->options, options))
-    broker_.log.line(LogLevel::warning, text);
+  for (const std::string& text : closed) broker_.log.line(LogLevel::warning, text);
   const int64_t limit = std::max<int64_t>(options.max_connections, 0);
   std::shared_ptr<const Settings> before = broker_.settings();
   const bool lowered = limit < before->options.max_connections;

@@ -339,6 +339,7 @@ void OptionsReader::top(ConfigValue& root) {
   walk(root, all, kTopNotBuilt, "");
   warn_of_repeated_blocks(root, faults_);
   complete_operators(origins_);
+  close_for_empty_accounts(root, origins_, faults_);
   open_global_account(root, o_);
   default_for_zero(o_);
   if (root.entries.empty())

@@ -109,8 +109,10 @@ void AccountsReader::accounts(ConfigValue& v) {
     ++next;
     if (entry.used_as_variable) continue;
     add(entry.key, entry.value.at);
+    users_ = nullptr;
     account(entry);
-    entry.value.entries = {};
+    // close_for_empty_accounts() needs an empty list of users.
+    if (users_ == nullptr || !users_->items.empty()) entry.value.entries = {};
   }
 }
 

@@ -51,6 +51,10 @@ std::string fault_of_templates(const std::string& pattern, bool with_claims) {
   return {};
 }
 
+std::string system_account_of(const Options& options) {
+  return options.system_account.empty() ? "$SYS" : options.system_account;
+}
+
 class AuthorizationReader : private LoginKeysReader {
  public:
   AuthorizationReader(ConfigOrigins& origins, ConfigFaults& faults)
@@ -61,6 +65,7 @@ class AuthorizationReader : private LoginKeysReader {
   // Either may be null.
   void account_users(const ConfigValue* given, const ConfigValue* defaults,
                      AccountOptions& account);
+  void empty_account_lists(const ConfigValue& accounts);
   // `with_claims`: the rules may be for the users of an OpenID provider.
   void permissions(const ConfigValue& v, Permissions& out, bool with_claims = true);
 
@@ -155,6 +160,15 @@ void AuthorizationReader::account_users(const ConfigValue* given, const ConfigVa
   if (defaults == nullptr) return;
   permissions(*defaults, account.default_permissions);
   complete(all, first, account.default_permissions);
+}
+
+void AuthorizationReader::empty_account_lists(const ConfigValue& accounts) {
+  Options& options = origins_.options;
+  for (const ConfigEntry& account : accounts.entries)
+    for (const ConfigEntry& entry : account.value.entries)
+      if (!account.used_as_variable && account.key != system_account_of(options) &&
+          proto::lowered(entry.key) == "users")
+        set(options.authorization.require_login, true, entry.value.at);
 }
 
 ConfigReader::Table AuthorizationReader::table_of_users() {
@@ -347,9 +361,20 @@ void prepare_users(const ConfigValue& root, Options& options) {
   options.authorization.users.reserve(count);
 }
 
+void close_for_empty_accounts(const ConfigValue& root, ConfigOrigins& origins,
+                              ConfigFaults& faults) {
+  const Options& options = origins.options;
+  if (options.authorization.required() || options.websocket.authorization.required() ||
+      options.mqtt.authorization.required())
+    return;
+  for (const ConfigEntry& entry : root.entries)
+    if (proto::lowered(entry.key) == "accounts")
+      AuthorizationReader(origins, faults).empty_account_lists(entry.value);
+}
+
 void open_global_account(const ConfigValue& root, Options& options) {
   Authorization& rules = options.authorization;
-  const std::string system = options.system_account.empty() ? "$SYS" : options.system_account;
+  const std::string system = system_account_of(options);
   const bool said = std::ranges::any_of(root.entries, [](const ConfigEntry& entry) {
     return proto::lowered(entry.key) == "authorization";
   });

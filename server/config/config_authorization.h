@@ -25,6 +25,9 @@ std::string fault_of_deny_templates(const Permissions& permissions, bool with_cl
 // Reserves space for every user in the file, so that field addresses stay stable during parsing. Also reads the
 // top-level no_auth_user, which may follow its user.
 void prepare_users(const ConfigValue& root, Options& options);
+// If there is no user or other login for clients, `users: []` in an account other than the system account admits nobody.
+void close_for_empty_accounts(const ConfigValue& root, ConfigOrigins& origins,
+                              ConfigFaults& faults);
 // If only the system account has users and no other authentication is configured, lets other
 // clients use the global account without a login.
 void open_global_account(const ConfigValue& root, Options& options);

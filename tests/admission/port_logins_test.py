@@ -4,7 +4,9 @@
     port_logins_test.py HOST [PART_OF_NAME...]
 """
 
-from tests.admission.broker import Broker, Config, merged, running, with_tls
+import json
+
+from tests.admission.broker import ALL_PORTS, Broker, Config, merged, running, with_tls
 from tests.admission.cases import PROGRAM, case, run_cases
 from tests.admission.certificates import server_tls
 from tests.admission.ways import WAYS, Credentials, Route
@@ -111,6 +113,13 @@ def an_empty_list_of_users_admits_nobody() -> None:
 
 
 @case()
+def an_empty_list_of_an_account_admits_nobody() -> None:
+    for name, admitted in (("A", set()), ("$SYS", ALL)):
+        with running(PROGRAM, {"accounts": {name: {"users": []}}}) as broker:
+            equal(admitting(broker, NOBODY), admitted)
+
+
+@case()
 def the_will_of_the_last_user_is_revoked_with_it() -> None:
     with running(PROGRAM, users()) as broker:
         watcher = broker.enter("in_process", NOBODY)
@@ -159,6 +168,56 @@ def a_port_falls_back_on_top_level_logins_but_not_on_the_default_user(block: str
         equal((admitting(broker, ANN), admitting(broker, NOBODY)), (ALL, set()))
         broker.reload(merged(users("app"), {"no_auth_user": "app"}))
         equal(admitting(broker, NOBODY), ALL)
+
+
+@case("websocket", "mqtt")
+def a_removed_default_user_is_not_replaced_by_the_top_level_one(block: str) -> None:
+    top = merged(users("app", "page", "kiosk"), {"no_auth_user": "app"})
+    with running(PROGRAM, merged(top, {block: {"no_auth_user": "page"}})) as broker:
+        broker.reload(merged(top, {block: {"no_auth_user": "kiosk"}}))
+        check(broker.enter(block, NOBODY).admitted)
+        for count in (1, 2):
+            broker.reload(top)
+            broker.server.wait_log(f"`{block}` {STAYS_CLOSED}", count)
+            equal([broker.enter(block, each).admitted for each in (NOBODY, ANN)], [False, True])
+
+
+def refuses_reload(broker: Broker, config: Config, removed: str) -> None:
+    broker.server.config.write_text(json.dumps(merged(ALL_PORTS, config)).replace("@DIR@", str(broker.server.folder)))
+    equal(broker.command("reload"), None)
+    check(removed in broker.last_answer and "restart the server" in broker.last_answer, broker.last_answer)
+
+
+@case("listen", "websocket", "mqtt", "leafnodes")
+def a_reload_cannot_remove_certificates_as_the_only_login(port: str) -> None:
+    def tls(**keys: bool) -> Config:
+        return with_tls({**server_tls(), "verify": False, **keys}, port)
+
+    with running(PROGRAM, tls(verify=True)) as broker:
+        refuses_reload(broker, tls(), "`verify`")
+        refuses_reload(broker, merged(users("app"), {"no_auth_user": "app"}, tls()), "`verify`")
+        broker.reload(merged(users(), tls()))
+    with running(PROGRAM, merged(users("CN=lamp"), tls(verify=True, verify_and_map=True))) as broker:
+        for verify in (True, False):
+            refuses_reload(broker, merged(users("CN=lamp"), tls(verify=verify)), "`verify_and_map`")
+        broker.reload(merged(users(), tls()))
+
+
+@case()
+def a_reload_cannot_remove_a_confining_mqtt_login() -> None:
+    login = {"name": "unchecked", "default_permissions": {"publish": "lamps.>"}}
+    with running(PROGRAM, {"mqtt": {"mqtt_login": login}}) as broker:
+        refuses_reload(broker, {}, "`mqtt_login`")
+        broker.reload(users())
+    with running(PROGRAM, {"listeners": [{**LISTENER, "mqtt_login": login}]}) as broker:
+        refuses_reload(broker, {"listeners": [{**LISTENER, "mqtt_login": {"name": "unchecked"}}]}, "last login")
+
+
+@case()
+def a_reload_cannot_empty_the_allowed_origins() -> None:
+    with running(PROGRAM, {"websocket": {"allowed_origins": ["https://example.org"]}}) as broker:
+        refuses_reload(broker, {"websocket": {"allowed_origins": []}}, "`allowed_origins`")
+        refuses_reload(broker, {}, "`allowed_origins`")
 
 
 if __name__ == "__main__":

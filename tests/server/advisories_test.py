@@ -205,7 +205,7 @@ WHO_MAY_CONNECT = [
     f"accounts {{ {SYSTEM_USER}, A {{ }} }}",
     f"accounts {{ {SYSTEM_USER}, A {{ users: [ {{ user: a, password: x }} ] }} }}",
     "accounts { S { users: [ { user: admin, password: x } ] } }\nsystem_account: S",
-    "accounts { A { users: [ ] } }",
+    "accounts { A { } }",
 ]
 
 

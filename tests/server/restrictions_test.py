@@ -85,7 +85,8 @@ VALID = {
     ann("allow_responses: true, publish: []"): [False, False],
     ann('publish: ["{{user()}}", b]'): [False, True],
     "authorization { users: [{ user: ann, password: x }], permissions { publish: a } }": [True, False],
-    "accounts { A { users: [] }, B {} }": [True, True],
+    "accounts { A { users: [] }, B {} }, system_account: A": [True, True],
+    "accounts { A { users: [] }, B { users: [{ user: ann, password: x }] } }": [True, True],
     "authorization { users: [] }, accounts { A { users: [{ user: ann, password: x }] } }": [True, True],
 }
 
@@ -129,7 +130,11 @@ def test_the_default_user_may_have_an_empty_password():
 
 
 def test_an_empty_list_of_users_is_valid_with_a_warning():
-    for config in ("authorization { users: [] }", "leafnodes { port: -1, authorization { users: [] } }"):
+    for config in (
+        "authorization { users: [] }",
+        "accounts { A { users: [] } }",
+        "leafnodes { port: -1, authorization { users: [] } }",
+    ):
         code, log = verdict(config)
         check(code == 0 and "server.conf:2:" in log and "an empty list of users admits no" in log, config, log)
 
