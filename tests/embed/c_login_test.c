@@ -95,8 +95,8 @@ int main(void) {
   if (failed_checks != 0) return 1;
   (void)snprintf(url, sizeof url, "127.0.0.1:%d", pipit_server_client_port(server));
 
-  expect_request(ANN, "_INBOX.ann.1", "");
-  expect_request(ANN ",visitor=false", "doors.open", "");
+  expect_request(ANN ",publish.allow=answers.*", "_INBOX.ann.1", "");
+  expect_request(ANN ",publish.allow=answers.*,visitor=false", "answers.ann", "");
   expect_request(ANN ",subscribe.deny=_INBOX.ann.>", "", "");
   expect_request(ANN ",subscribe.allow=_INBOX.ben.>", "", "");
   expect_request(ANN

@@ -87,7 +87,8 @@ TEST_CASE("on_login: a user with restricted publishes is a visitor") {
   CHECK_FALSE(site.passes_forged_sender());
 
   site.user.visitor = false;
-  CHECK_FALSE(site.denies("PUB open doors.open 0\r\n\r\n"));
+  CHECK_FALSE(site.denies("PUB open open 0\r\n\r\n"));
+  CHECK(site.denies("PUB open doors.open 0\r\n\r\n"));
   CHECK(site.passes_forged_sender());
 
   site.user.visitor = {};

@@ -71,12 +71,7 @@ bool names(const Rules& queues, const std::string& queue) {
 }
 
 bool naive_denied(const Rules& deny, const std::string& subject, const std::string& queue) {
-  // `a.>` asks for more than `a.*`, and whoever may not have that gets none of it.
-  const auto overlaps = [](std::string asked, const std::string& rule) {
-    if (asked.back() == '>') asked.back() = '*';
-    return proto::is_subset(asked, rule);
-  };
-  const Rules found = queues_of(deny, subject, overlaps);
+  const Rules found = queues_of(deny, subject, proto::is_subset);
   return has(found, "") || (!queue.empty() && names(found, queue));
 }
 
