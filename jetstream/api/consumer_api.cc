@@ -226,7 +226,7 @@ std::optional<ApiError> ConsumerApi::create(ConsumerChange& change, ConsumerConf
         !same_consumer(without_permit(old->config()), without_permit(config)))
       return api_error(JsErr::consumer_already_exists);
     if (auto fault = check_partition(*stream, config)) return fault;
-    return update(change, std::move(config));
+    return update(change, config);
   }
   if (request.action == ConsumerAction::update) return api_error(JsErr::consumer_does_not_exist);
   // MQTT loads its sessions with such a consumer, so neither max_consumers nor the memory limit must refuse it.
@@ -240,10 +240,10 @@ std::optional<ApiError> ConsumerApi::create(ConsumerChange& change, ConsumerConf
   if (const auto owner = new_consumer_owner(settings_, stream->name(), config.name);
       !is_own_reader && !owner->may_start(kMemoryOfConsumer))
     return insufficient_memory(owner->refuse(kMemoryOfConsumer));
-  return add(change, std::move(config));
+  return add(change, config);
 }
 
-std::optional<ApiError> ConsumerApi::add(ConsumerChange& change, ConsumerConfig config) {
+std::optional<ApiError> ConsumerApi::add(ConsumerChange& change, const ConsumerConfig& config) {
   const SetupRef& stream = change.stream;
   const int64_t created_ns = clock_.wall_ns();
   Result<store::StreamId> notes = store::StreamId{0};
@@ -292,7 +292,7 @@ Result<bool> ConsumerApi::is_heard(const SetupRef& stream, const ConsumerRef& co
   });
 }
 
-std::optional<ApiError> ConsumerApi::update(ConsumerChange& change, ConsumerConfig config) {
+std::optional<ApiError> ConsumerApi::update(ConsumerChange& change, const ConsumerConfig& config) {
   const SetupRef& stream = change.stream;
   const ConsumerRef& old = change.before;
   const bool moves =
@@ -324,7 +324,7 @@ std::optional<ApiError> ConsumerApi::pause(ConsumerChange& change,
   ConsumerConfig config = change.before->config();
   config.pause_until = until;
   set_static_metadata(config);
-  return update(change, std::move(config));
+  return update(change, config);
 }
 
 Result<store::Ticket> ConsumerApi::forget(ConsumerChange& change) {

@@ -120,8 +120,8 @@ class ConsumerApi {
     AckWhen when = AckWhen::durable;
   };
 
-  std::optional<ApiError> add(ConsumerChange& change, ConsumerConfig config);
-  std::optional<ApiError> update(ConsumerChange& change, ConsumerConfig config);
+  std::optional<ApiError> add(ConsumerChange& change, const ConsumerConfig& config);
+  std::optional<ApiError> update(ConsumerChange& change, const ConsumerConfig& config);
   std::optional<ApiError> check_room(const ConsumerContext& context, const StreamSetup& stream,
                                      const ConsumerConfig& config) const;
   Result<bool> is_heard(const SetupRef& stream, const ConsumerRef& consumer);

@@ -37,7 +37,7 @@ struct DestinationSearch {
 
 using DestinationField = proto::JsonField<DestinationSearch>;
 
-void read_deliver_subject(proto::JsonReader& json, DestinationSearch& search) {
+void read_delivery_destination(proto::JsonReader& json, DestinationSearch& search) {
   std::string subject;
   json.read(subject);
   search.check(std::move(subject));
@@ -58,14 +58,14 @@ void read_republish(proto::JsonReader& json, DestinationSearch& search) {
 }
 
 void read_api_config(proto::JsonReader& json, DestinationSearch& search) {
-  static constexpr DestinationField kFields[] = {{"deliver_subject", &read_deliver_subject},
+  static constexpr DestinationField kFields[] = {{"deliver_subject", &read_delivery_destination},
                                                  {"republish", &read_republish}};
   json.read(search, {"Config", kFields});
 }
 
 // Returns an empty string if the request has no forbidden destination. JetStream rejects a body with a syntax error.
 std::string forbidden_in_request(const MessageSender& sender, const proto::Message& request) {
-  static constexpr DestinationField kFields[] = {{"deliver_subject", &read_deliver_subject},
+  static constexpr DestinationField kFields[] = {{"deliver_subject", &read_delivery_destination},
                                                  {"republish", &read_republish},
                                                  {"config", &read_api_config}};
   if (!may_name_destinations(request.subject)) return {};

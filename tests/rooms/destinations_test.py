@@ -192,12 +192,12 @@ def test_an_imported_api():
       STORE {{ jetstream: enabled, users: [ {APP} ], exports: [ {{ service: "$JS.API.>" }} ] }}
       SHOP {{ users: [ {user("shop", publish=["store.>", "feed"])} ]
              imports: [ {{ service {{ account: STORE, subject: "$JS.API.>" }}, to: "store.>" }} ] }} }}"""
-    with ServerProcess(PIPIT, ports() + accounts).ready() as server, User(server.port(), "shop") as shop:
-        with User(server.port(), "app") as app:
-            api(app, "STREAM.CREATE.S", name="S")
-            check(REMEDY in shop.api_error("store.CONSUMER.CREATE.S", push("doors.open", durable_name="bad")))
-            equal(shop.api_error("store.CONSUMER.CREATE.S.good", push("feed", durable_name="good")), "")
-            equal(api(app, "CONSUMER.NAMES.S")["consumers"], ["good"])
+    with ServerProcess(PIPIT, ports() + accounts).ready() as server:
+        shop, app = User(server.port(), "shop"), User(server.port(), "app")
+        api(app, "STREAM.CREATE.S", name="S")
+        check(REMEDY in shop.api_error("store.CONSUMER.CREATE.S", push("doors.open", durable_name="bad")))
+        equal(shop.api_error("store.CONSUMER.CREATE.S.good", push("feed", durable_name="good")), "")
+        equal(api(app, "CONSUMER.NAMES.S")["consumers"], ["good"])
 
 
 def test_a_stream_of_a_nats_server_hub():
@@ -276,11 +276,11 @@ def test_a_visitors_stream_stores_only_what_it_may_read():
                ("OWN", {"republish": {"src": "OWN", "dest": "_INBOX.q.{{.x\x01"}}, False),
                ("B", {"mirror": {"name": "A"}}, False), ("OWN", {"subject_transform": {"src": "OWN", "dest": "chat.a"}}, False)]
     with visitors(publish=["$JS.API.STREAM.>"], subscribe=readable) as server:
-        with User(server.port(), "", auth_token=hs256_token()) as ann:
-            for name, config, is_allowed in configs:
-                for verb in ("CREATE", "UPDATE"):
-                    error = ann.api_error(f"$JS.API.STREAM.{verb}.{name}", {"name": name, **config})
-                    check(not error if is_allowed else error.startswith("permissions violation"), verb, name, config, error)
+        ann = User(server.port(), "", auth_token=hs256_token())
+        for name, config, is_allowed in configs:
+            for verb in ("CREATE", "UPDATE"):
+                error = ann.api_error(f"$JS.API.STREAM.{verb}.{name}", {"name": name, **config})
+                check(not error if is_allowed else error.startswith("permissions violation"), verb, name, config, error)
 
 
 if __name__ == "__main__":

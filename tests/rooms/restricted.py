@@ -20,12 +20,12 @@ class User(NatsClient):
 
     def __init__(self, port: int, name: str, **connect: Any) -> None:
         self.errors: list[str] = []
-        super().__init__(port, **({"user": name, "pass": name} if name else {}), **connect)
+        NatsClient.__init__(self, port, **({"user": name, "pass": name} if name else {}), **connect)
         self.take_errors()  # the inbox of NatsClient may be forbidden
 
     def _read(self, pong: bool = False) -> Any:
         try:
-            return super()._read(pong)
+            return NatsClient._read(self, pong)
         except AssertionError as error:
             self.errors.append(str(error))
             return None
@@ -66,4 +66,5 @@ def ports(mqtt: str = "", websocket: str = "") -> str:
 
 def with_users(*users: str, more: str = "", mqtt: str = "", websocket: str = "") -> ServerProcess:
     logins = f"authorization {{ users: [ {', '.join([APP, *users])} ] }}\n"
-    return ServerProcess(PIPIT, ports(mqtt, websocket) + logins + more).ready()
+    server: ServerProcess = ServerProcess(PIPIT, ports(mqtt, websocket) + logins + more).ready()
+    return server
