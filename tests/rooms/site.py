@@ -12,7 +12,7 @@ from typing import Any, Self
 from tests.rooms.shared_secret import ISSUER, SECRET, hs256_token
 from tests.support.jetstream_client import api
 from tests.support.line import Line
-from tests.support.nats_client import NatsClient
+from tests.support.nats_client import NatsClient, header_block
 from tests.support.server_process import ServerProcess, Skipped, WebSocket, check, genuine_server, wait_until
 
 # The kinds of hubs: a genuine server, a cluster of three, a Pipit, and a Pipit that has pages of its own.
@@ -147,7 +147,14 @@ leafnodes { listen: "127.0.0.1:-1", no_advertise: true, rooms: true, authorizati
         return api(self.backend, endpoint, body)
 
     def create_stream(self, name: str, **config: object) -> Any:
-        return self.api("STREAM.CREATE." + name, name=name, num_replicas=3 if self.kind == CLUSTER else 1, **config)
+        created = self.api("STREAM.CREATE." + name, name=name, num_replicas=3 if self.kind == CLUSTER else 1, **config)
+        if self.kind == CLUSTER:
+            # The leader's subscriptions reach the back end's server later than the reply. The stream rejects these probes.
+            probe = header_block([(b"Nats-Expected-Stream", b"another")])
+            for pattern in created["config"].get("subjects", []):
+                subject = pattern.replace("*", "a").replace(">", "a")
+                wait_until(lambda to=subject: not self.backend.request(to, b"", probe).status)
+        return created
 
     def front(self, rooms: str = ROOMS, more: str = "", openid: str = "", is_cut: bool = False,
               remote: str = "", env: dict[str, str] | None = None) -> Front:

@@ -226,7 +226,7 @@ def names(binary):
     with ServerProcess(binary, config=config) as server:
         server.ready()
         client = enter(server, JOE, jwt=jwt("user", WREN, JOE.public, {**NO_LIMITS, **rights}, name="joe"))[0]
-        client.send("SUB _INBOX.> 1")
+        client.send("SUB _INBOX.1 1")
         client.send("PUB $SYS.REQ.USER.INFO _INBOX.1 0\r\n")
         told = [line for _ in range(2) if (line := client.line()).startswith("{")]
         user = json.loads(told[0])["data"]

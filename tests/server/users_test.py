@@ -335,9 +335,9 @@ def test_accounts():
 
 
 def test_republish_to_an_ack():
-    """What a stream republishes is no acknowledgement: whoever made the stream may have no right to it."""
+    """What a stream republishes is no acknowledgement: whoever publishes to the stream may have no right to it."""
     config = users("{ user: all, password: x }", """{ user: ann, password: x, permissions { publish: [
-        "$JS.API.STREAM.CREATE.MINE", mine ] } }""", more='jetstream { store_dir: "@DIR@" }')
+        mine, "r.ann" ] } }""", more='jetstream { store_dir: "@DIR@" }')
     with ServerProcess(PIPIT, config=config) as server:
         server.ready()
         one, ann = login(server, "all"), login(server, "ann")
@@ -358,7 +358,7 @@ def test_republish_to_an_ack():
         check(reply.startswith("$JS.ACK.W.c."), reply)
         one.send(f"PUB other {reply} 0\r\n")
         one.expect("-ERR 'Permissions Violation for Publish with Reply")
-        made = ask(ann, "$JS.API.STREAM.CREATE.MINE", name="MINE", subjects=["mine"],
+        made = ask(one, "$JS.API.STREAM.CREATE.MINE", name="MINE", subjects=["mine"],
                    republish={"src": "mine", "dest": reply})
         check('"did_create":true' in made[1], made)
         ask(ann, "mine")
