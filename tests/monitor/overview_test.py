@@ -108,7 +108,8 @@ def requests_from_other_sites():
 
 def names_that_other_sites_can_point_here():
     def status(server, host, path="/overviewz", **headers):
-        return ask(server, path, Host=host, **headers)[0]
+        """Of a browser's request."""
+        return ask(server, path, Host=host, Accept_Language="en", **headers)[0]
 
     listed = ["nats.example.com", "NATS.example.com.:8222", "a.b.example.org:8222"]
     private = ["192.0.2.1:8222", "[2001:db8::1]:8222", "[::ffff:192.0.2.1]", "localhost", "pipit:8222", "Pi.Local.", "pipit.home.arpa",
@@ -117,12 +118,12 @@ def names_that_other_sites_can_point_here():
               "127.0.0.1.other.example"]
     with start('monitor_hosts: ["Nats.example.com:8222", "*.example.org"]\n') as server:
         for host in listed + private + public:
-            equal((host, status(server, host, Accept_Encoding="gzip, deflate")), (host, 403 if host in public else 200))
+            equal((host, status(server, host)), (host, 403 if host in public else 200))
         # Scripts may set these headers, so they prove no proxy.
         equal(status(server, public[0], X_Forwarded_Proto="https", X_Forwarded_For="192.0.2.1"), 403)
         equal(status(server, public[0], Sec_Fetch_Site="same-origin"), 200)  # by https, through a proxy
         for path in ("/", "/metrics", "/varz", "/healthz"):
-            equal((path, status(server, public[0], path, Accept_Encoding="gzip")), (path, 200))  # Prometheus
+            equal((path, ask(server, path, Host=public[0], Accept_Encoding="gzip, deflate")[0]), (path, 200))  # a script
             equal((path, status(server, public[0], path)), (path, 200 if path == "/healthz" else 403))
         with socket.create_connection(("127.0.0.1", server.monitor_port()), timeout=PATIENCE_S) as curl:
             curl.sendall(b"GET /overviewz HTTP/1.1\r\nHost: other.example\r\n\r\n")

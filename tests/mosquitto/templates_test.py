@@ -141,9 +141,10 @@ def case_a_wide_filter_gets_what_its_user_may_receive():
             for topic in topics:
                 hub.publish(topic)
             equal(topics_of(lamp, hub), ["own/a/x"])
-            # When b takes over the session, its queue has only what a may read.
-            for user, expected in (("a", ["own/a/x"]), ("b", []), ("b", ["own/b/x"])):
+            # When an unrestricted user takes over the session, its queue has only what the `allow` list of a covers.
+            for user, expected in (("a", ["own/a/x"]), ("hub", ["own/a/x", "own/a/secret"]), ("hub", topics)):
                 lamp.goodbye()
+                home.keeper("lamp", 5, user="b", password="x", expect=REFUSED)
                 for topic in topics:
                     hub.publish(topic, qos=1)
                 lamp = home.keeper("lamp", 5, user=user, password="x")

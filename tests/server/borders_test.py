@@ -109,7 +109,7 @@ def maps(binary):
             one.send(f"PUB {subject} 2\r\nhi")
             told.append(one.flush())
         # The right is that of the subject that it becomes.
-        narrow.send("SUB r 1\r\nPUB from.a.b r 0\r\n")
+        narrow.send("SUB _INBOX.r 1\r\nPUB from.a.b _INBOX.r 0\r\n")
         narrow.send("PUB elsewhere 0\r\n")
         told += [narrow.flush(), one.flush()]
         reload(server, config.replace('"to.moved"', '"to.again"'))
@@ -278,7 +278,7 @@ def corners(binary):
                       { service { account: A, subject: chunks } } ]
            exports: [ { stream: s }, { service: ask } ]"""
     c = "imports: [ { stream { account: B, subject: s } }, { service { account: B, subject: ask }, to: far } ]"
-    users = """{ user: only, password: x, permissions { subscribe: ">", allow_responses: { max: 1 }, publish { allow: none } } }"""
+    users = """{ user: only, password: x, permissions { subscribe: ">", allow_responses: { max: 1 }, publish { allow: "back.*" } } }"""
     config = accounts(A=a, B=b, C=c).replace(
         "{ user: a, password: x }", "{ user: a, password: x }, " + users
     )
