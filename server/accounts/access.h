@@ -6,6 +6,7 @@
 #pragma once
 #include <cstdint>
 #include <memory>
+#include <string>
 #include <string_view>
 #include <utility>
 
@@ -36,6 +37,9 @@ class Access {
   bool may_answer(std::string_view subject, int64_t now_ns) const {
     return !requests_.empty() && requests_.has(subject, now_ns);
   }
+  // True if the client may read every inbox that differs from `subject` only in its last token. A client's requests all use the
+  // same such prefix, so only the first one searches the rules.
+  bool reads_inboxes_like(std::string_view subject) const;
   // Records the delivery of a request with the reply subject `reply`.
   void delivered(std::string_view reply, PermissionCache& verdicts, int64_t now_ns) {
     if (rights_->max_responses() != 0 && !verdicts.allowed(*rights_, reply))
@@ -45,6 +49,7 @@ class Access {
  private:
   std::shared_ptr<const PermissionSet> rights_;
   ResponsePermissions requests_;
+  mutable std::string inbox_prefix_;  // the last one for which reads_inboxes_like() was true
 };
 
 }  // namespace pipit

@@ -33,6 +33,10 @@ class ClientRights {
   bool has_lasting_right(std::string_view subject, Reactor& reactor) const;
   // True if `allow_responses` permits a reply to `subject` now. Counts nothing.
   bool may_answer(std::string_view subject, const Reactor& reactor) const;
+  // See Access. False without permissions.
+  bool reads_inboxes_like(std::string_view subject) const {
+    return access_ != nullptr && access_->reads_inboxes_like(subject);
+  }
   // A message with this reply subject was delivered, so `allow_responses` may permit an answer. `reply` may be empty.
   void expect_answer(std::string_view reply, Reactor& reactor) {
     if (access_ != nullptr && !reply.empty()) add_request(reply, reactor);

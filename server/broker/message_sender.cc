@@ -146,7 +146,7 @@ bool MessageSender::may_reply_as_visitor(std::string_view subject) const {
 
 bool MessageSender::may_reply_to(std::string_view subject) const {
   if (!rules.is_confined) return may_reply_as_visitor(subject);
-  if (!rights->may_reply_to(subject))
+  if (!publisher->rights().reads_inboxes_like(subject) && !rights->may_reply_to(subject))
     return is_leaf() ? proto::is_reply_of_server(subject)
                      : publisher->rights().may_answer(subject, reactor);
   // A response is mapped like any publish, and permissions apply to the result.

@@ -4,6 +4,7 @@
     destinations_test.py PIPIT [CASE...]
 """
 import json
+import signal
 
 from tests.leaf.joined import PIPIT, alone, await_links, cases, is_older, leaf_port, meet
 from tests.mqtt.device import Device
@@ -44,6 +45,16 @@ def test_a_forbidden_subject_comes_first_with_a_reply_list_too():
         check('Publish to "b"' in ann.error_of("b", "c"))
         check('Reply of "a"' in ann.error_of("a", "a"), "the list replaces the default")
         equal(ann.error_of("a", "news.ann"), "")
+
+
+def test_an_accepted_inbox_allows_no_other_and_does_not_outlast_a_reload():
+    with with_users(user("ann", publish=["a"], subscribe=["_INBOX.ann.>"])) as server, User(server.port(), "ann") as ann:
+        replies = ["_INBOX.ann.1", "_INBOX.ann.2", "_INBOX.ben.1", "_INBOX.ann", "_INBOX.ann.3"]
+        equal([not ann.error_of("a", reply) for reply in replies], [True, True, False, False, True])
+        server.config.write_text(server.config.read_text().replace('["_INBOX.ann.>"]', '{ deny: "_INBOX.ann.5" }'))
+        server.send(signal.SIGHUP)
+        wait_until(lambda: ann.may_subscribe("news"))
+        equal([not ann.error_of("a", reply) for reply in ("_INBOX.ann.5", "_INBOX.ann.4", "_INBOX.ann.5")], [False, True, False])
 
 
 def test_a_reply_subject_is_judged_after_mappings():
