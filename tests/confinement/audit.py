@@ -56,8 +56,9 @@ class Audit:
         for each in self.choices.deliveries:
             text = each.subject + (each.data or b"").decode(errors="replace")
             for room in ROOM.findall(text if not each.subject else each.subject):
-                if not self.oracle.user.subscribe.permit(room) and "iolation" not in text:
-                    yield Fault("read presence", room, tag_in(each.label))
+                # An error or a link's interest only repeats a subscription.
+                if not self.oracle.user.subscribe.permit(room) and not re.search(r"iolation|^LS[+-] ", text):
+                    yield Fault("read presence", f"{room}, in {text!r:.300}", tag_in(each.label))
 
     def _arrival(self, subject: str, where: str) -> Iterator[Fault]:
         """A message that the user has caused is on this subject."""
