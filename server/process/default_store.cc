@@ -73,7 +73,8 @@ DefaultStore temporary_store(const StorePlace& place, const std::string& domain)
   return store;
 }
 
-// Earlier releases used /tmp in place of a missing $TMPDIR. This empty folder tells a later store in /tmp from theirs.
+// This empty folder marks a store that is in /tmp because $TMPDIR was unset. A server with $TMPDIR adopts only an unmarked
+// store there, which 0.8.0 may have created in place of a missing $TMPDIR.
 std::string chosen_mark(const std::string& store_dir) { return store_dir + "/chosen"; }
 
 struct ChosenStore {

@@ -150,7 +150,7 @@ class Oracle:
         """A reply to somebody else."""
         user, tokens = self.user, secret.subject.split(".")
         # The request names the reply subject, and the account's list of connections shows their subscriptions.
-        # A link is told the subscriptions that it may publish to.
+        # A hub announces a subscription to each link that may publish to it.
         if (self.may_receive(secret.request) or self.may_publish(CONNECTIONS)
                 or (user.is_leaf and user.publish.permit(secret.subject))):
             return self.may_receive(secret.subject) or (user.is_leaf and tokens[0] == "_R_")

@@ -242,7 +242,7 @@ JsHost::~JsHost() { reactor_.timers().cancel(wake_timer_); }
       is_kept_from_bans(account(), sub->subject(), message, passed.from))
     return nullptr;
   js::Receiver* const receiver = receivers_[sub->slot];
-  // The user who has chosen this subject may write only that key of a bucket.
+  // Permissions were checked only for the destination, so a bucket changes no key but that one.
   const bool is_for_bucket = message.for_client && js::is_bucket_subject(message.routed_subject());
   if (is_for_bucket && rolls_up_all(message.headers())) [[unlikely]]
     return nullptr;
