@@ -48,6 +48,10 @@ if cxx.get_id() == 'clang'
   # It reports what std::stable_sort uses in Debian's libstdc++. GCC reports what Pipit uses.
   add_project_arguments('-Wno-deprecated-declarations', language: 'cpp')
 endif
+if cxx.get_id() == 'gcc'
+  # glibc never unloads a plugin that exports a "unique" symbol, as GCC makes of the standard library's inline variables.
+  add_project_arguments('-fno-gnu-unique', language: 'cpp')
+endif
 if get_option('unity') != 'off' and cxx.get_id() == 'gcc'
   # It counts only types of the file that it was called with as those of one file.
   add_project_arguments('-Wno-subobject-linkage', language: 'cpp')

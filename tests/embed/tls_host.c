@@ -39,6 +39,10 @@ static int fork_children_that_exit(void) {
   return 0;
 }
 
+static int is_loaded(const char* path) {
+  return dlopen(path, RTLD_NOW | RTLD_NOLOAD) != NULL && puts("the plugin is still loaded") >= 0;
+}
+
 static int run_plugin(const char* path) {
   void* const plugin = dlopen(path, RTLD_NOW);
   if (plugin == NULL) return puts(dlerror()) >= 0;
@@ -60,6 +64,7 @@ static int run_step(const char* step) {
   if (strcmp(step, "init_openssl") == 0) return init_openssl();
   if (strcmp(step, "clean_up_openssl") == 0) return clean_up_openssl();
   if (strcmp(step, "fork") == 0) return fork_children_that_exit();
+  if (strncmp(step, "unloaded=", 9) == 0) return is_loaded(step + 9);
 #ifndef WITHOUT_GUEST
   if (strcmp(step, "round_trip") == 0) return guest_round_trip();
   if (strcmp(step, "round_trip_at_fork") == 0)

@@ -139,6 +139,9 @@ def unloaded_plugin() -> None:
         uses(CHOSEN_OPENSSL, "./loader", "init_openssl", plugin, plugin, "fork", env=CHOOSE_OPENSSL)
         uses(IN_USE, "./loader", "init_openssl", plugin, plugin, "fork")
         uses(OPENSSL, "./loader", plugin, plugin, "fork")
+    # With mbed TLS, dlclose() removes the plugin's code, even if the plugin exports all of its symbols.
+    run(*CXX, "-shared", "guest.o", "-Wl,-S", *with_static(), "-o", "replaceable.so")
+    uses("mbed TLS", "./loader", "./replaceable.so", "unloaded=./replaceable.so", env=CHOOSE_MBEDTLS)
 
 
 def exits_during_handshakes() -> None:
