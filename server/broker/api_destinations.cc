@@ -12,7 +12,9 @@
 #include "protocol/quote.h"
 #include "protocol/subject.h"
 #include "protocol/subject_transform.h"
+#include "server/accounts/account.h"
 #include "server/accounts/bounded_requests.h"
+#include "server/accounts/mapping.h"
 #include "server/broker/endpoint.h"
 #include "server/broker/message_sender.h"
 #include "server/broker/reactor.h"
@@ -79,9 +81,23 @@ std::string forbidden_in_request(const MessageSender& sender, const proto::Messa
   }
 }
 
-std::string error_for_destination(std::string_view subject, std::string_view destination) {
+// Names the forbidden result of a mapping only to a sender that may choose `destination` itself.
+std::string remedy_for_destination(const MessageSender& sender, std::string_view destination) {
+  const Mappings* const mappings = sender.account.mappings();
+  if (mappings == nullptr || proto::has_wildcard(destination) ||
+      !sender.rights->may_reply_to(destination))
+    return kDestinationRemedy;
+  for (const std::string& target : mappings->targets_of(destination))
+    if (!sender.rights->may_reply_to(target))
+      return ", which a mapping changes to " + proto::quoted(proto::abridged(target)) +
+             kDestinationRemedy;
+  return kDestinationRemedy;
+}
+
+std::string error_for_destination(const MessageSender& sender, std::string_view subject,
+                                  std::string_view destination) {
   return proto::err::publish_violation(subject) + " with the destination " +
-         proto::quoted(proto::abridged(destination)) + kDestinationRemedy;
+         proto::quoted(proto::abridged(destination)) + remedy_for_destination(sender, destination);
 }
 
 }  // namespace
@@ -98,7 +114,7 @@ bool refuse_api_destination(Endpoint& publisher, const proto::Message& request) 
   proto::JsonWriter json(answer);
   json.begin_object().key("error").begin_object();
   json.field("code", kForbidden).field("err_code", kBadRequest);
-  json.field("description", error_for_destination(request.subject, forbidden));
+  json.field("description", error_for_destination(sender, request.subject, forbidden));
   json.end_object().end_object();
   const std::string reply(request.reply);
   Reactor& reactor = publisher.reactor();
@@ -112,9 +128,11 @@ std::string destination_error(const MessageSender& sender, const proto::Message&
   const std::string_view found = sender.forbidden_destination(message);
   if (found.empty()) {
     const std::string forbidden = forbidden_in_request(sender, message);
-    return forbidden.empty() ? forbidden : error_for_destination(message.subject, forbidden);
+    return forbidden.empty() ? forbidden
+                             : error_for_destination(sender, message.subject, forbidden);
   }
-  if (found == message.reply) return proto::err::reply_violation(found) + kDestinationRemedy;
+  if (found == message.reply)
+    return proto::err::reply_violation(found) + remedy_for_destination(sender, found);
   const std::string line = proto::lowered(found);
   const char* remedy = kDestinationRemedy;
   if (line.starts_with("nats-rollup")) remedy = ": purge the bucket's stream instead";

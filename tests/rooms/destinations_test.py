@@ -61,7 +61,8 @@ def test_a_reply_subject_is_judged_after_mappings():
     rules = user("ann", publish={"deny": ["doors.>"]})
     mappings = 'mappings { "old.*": [ { dest: "new.$1", weight: 99% }, { dest: "doors.$1", weight: 1% } ], "a.*": "b.$1" }'
     with with_users(rules, more=mappings) as server, User(server.port(), "ann") as ann:
-        check(REMEDY in ann.error_of("prices.get", "old.open"))
+        check(f'"old.open", which a mapping changes to "doors.open": {REMEDY}' in ann.error_of("prices.get", "old.open"))
+        check(f'Reply of "doors.open": {REMEDY}' in ann.error_of("prices.get", "doors.open"))
         equal(ann.error_of("prices.get", "a.open"), "")
 
 
