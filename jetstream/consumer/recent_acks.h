@@ -1,4 +1,4 @@
-// RecentAcks: the messages that a consumer's latest acknowledgements have named. Once a message is gone, only this record tells a
+// RecentAcks: the messages that a consumer's latest acknowledgements have named. After a message is removed, only this record distinguishes a
 // repeated acknowledgement from one for another server's consumer of the same name. It is not stored.
 //
 // No I/O. One thread.

@@ -212,7 +212,7 @@ bool Follower::meet(const SetupRef& origin) {
     see(0);
     return false;
   }
-  // The origin of an empty mirror was made anew, perhaps. Its sequences are taken for those of the old one.
+  // The origin of an empty mirror may have been recreated. The mirror cannot detect that, and keeps its position.
   if (next_ > std::max(state.value().last_seq + 1, source_.opt_start_seq))
     world_.settings.log(Settings::Say::warning,
                         "JetStream stream '" + stream_->name() + "' has copied '" + source_.name +

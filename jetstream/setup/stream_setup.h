@@ -43,30 +43,30 @@ struct StreamSetup {
   const std::atomic<int64_t>* store_limit = nullptr;  // bytes of all streams there; null: no limit
   const AccountRoom* account = nullptr;               // of its account there; null: no limit
   store::MemoryStore* memory_store = nullptr;         // `store` of a memory stream; else null
-  // Of all that the stream holds in memory, without its consumers. The same one over all updates.
+  // Of all that the stream holds in memory, without its consumers. Updates keep this object.
   std::shared_ptr<MemoryOwner> owner =
       std::make_shared<MemoryOwner>(std::make_shared<MemoryUse>(), "", "");
   AckWhen ack_when = AckWhen::durable;
   int64_t window_limit_ns = 0;  // the server's limit for duplicate windows; 0: none
-  // The same one over all updates.
+  // Updates keep this object.
   std::shared_ptr<ConsumerList> consumers = std::make_shared<ConsumerList>();
   // Made of the configuration.
   bool delivers_to_mqtt = false;  // see kMqttDeliverKey
   std::optional<proto::SubjectTransform> transform, republish;
   bool receives_letters = false;  // see letter_origins_of()
-  // The same one over all updates.
+  // Updates keep this object.
   std::shared_ptr<RefusedPublishes> refused = std::make_shared<RefusedPublishes>();
 
-  // Set by a follower that rests until the next message, and cleared with that message. The same one over all updates.
+  // Set by a follower that rests until the next message, and cleared with that message. Updates keep this object.
   std::shared_ptr<std::atomic<bool>> has_resting_followers =
       std::make_shared<std::atomic<bool>>(false);
   // The last sequence when a client last deleted or purged messages or updated the stream. It is not stored, so opening or
-  // restoring the stream counts as such an edit. The same one over all updates.
+  // restoring the stream counts as such an edit. Updates keep this object.
   std::shared_ptr<std::atomic<uint64_t>> edited_through =
       std::make_shared<std::atomic<uint64_t>>(0);
-  // The most by which max_age counts a message as younger than its timestamp says, for monitoring. The same one over all updates.
+  // The most by which max_age counts a message as younger than its timestamp says, for monitoring. Updates keep this object.
   std::shared_ptr<std::atomic<int64_t>> age_shift_ns = std::make_shared<std::atomic<int64_t>>(0);
-  // These stay the same over all updates.
+  // Updates keep these objects.
   std::shared_ptr<Withdrawals> withdrawals = std::make_shared<Withdrawals>();
   std::shared_ptr<PurgeLog> purges = std::make_shared<PurgeLog>();
   // `purges` has upper bounds. This log has only committed purges, and how far each has certainly gone. It is not stored.

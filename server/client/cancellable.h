@@ -29,7 +29,7 @@ std::unique_lock<std::recursive_mutex> hold_cancellation();
 // callback does not run, so calls that consist of requests need no other hook. Fails if the call is already cancelled.
 Result<void> make_cancellable(ClientLink& link, RequestOrder& order, const char* where);
 
-// Whether the StopScope of this thread tells its blocking calls to end.
+// Whether a stop was requested for the StopScope of this thread, so that its blocking calls must end.
 bool is_stop_requested();
 
 // The cancellation of one blocking call, for the StopScope of its thread. Make it a local variable, and start the call inside a
@@ -40,7 +40,7 @@ class StoppableCall {
 
   // Null if the thread has no StopScope.
   Cancellation* cancellation() const { return cancellation_.get(); }
-  // Cancels the call if a stop was requested. False: it goes on. If it is sealed, its result is about to arrive, so
+  // Cancels the call if a stop was requested. Returns false if the call continues. The result of a sealed call is about to arrive, so
   // this thread's waits ignore the request from now on, until this object is destroyed.
   bool cancel_if_stopped();
 

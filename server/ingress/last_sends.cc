@@ -36,7 +36,7 @@ void LastSends::add_all(Kind kind) {
 }
 
 bool LastSends::poll() {
-  // Each connection costs system calls, so many of them are examined less often.
+  // Each connection costs system calls, so the polling interval grows with their number.
   constexpr int64_t kNsPerConnection = 20'000;
   if (reactor_.now_ns() < poll_at_ns_) return empty();
   std::erase_if(sending_, [this](const Origin& origin) {

@@ -17,7 +17,7 @@ class SpinBudget {
   void note(bool has_succeeded);
 
  private:
-  int credit_ = 0;  // negative: so many waits have to sleep
+  int credit_ = 0;  // if negative, the number of waits that must sleep
 };
 
 }  // namespace pipit

@@ -14,7 +14,7 @@ namespace {
 
 // A name has the first characters of the id, and then 46 random bits.
 constexpr size_t kOutboxNameSize = 12, kOutboxIdPrefixSize = 3;
-// Even with a small max_payload, the record keeps so many names, and so many while their messages wait.
+// The fewest names that the record keeps with a small max_payload: always, and while their messages are unsent.
 constexpr size_t kMinOutboxNames = 32, kMinWaitingOutboxNames = 256;
 
 std::string draw_outbox_name(const std::string& id, const std::string& server_id) {

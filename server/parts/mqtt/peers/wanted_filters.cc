@@ -27,7 +27,7 @@ void WantedFilters::count(const Peer& peer, const Peer& unchanged, bool adds) {
     if (peer.is_hub == unchanged.is_hub && unchanged.patterns.contains(pattern)) continue;
     Counts& counts = relayed_[pattern];
     uint32_t& peers = peer.is_hub ? counts.hubs : counts.edges;
-    // If two others want it, each peer is told of it with or without this one.
+    // If two other peers want the pattern, every peer gets it whether or not this peer wants it.
     if ((adds ? peers++ : --peers) < 2) changes_.emplace(pattern, false);
     if (counts.edges == 0 && counts.hubs == 0) relayed_.erase(pattern);
   }
