@@ -256,6 +256,60 @@ for (const server of ["stopped", "hanging"]) {
   });
 }
 
+// The writer's steps before and after the discard, and the text that the server must get in the end.
+for (const [before, afterwards, saved] of [
+  ["signOut, reload", "open", ""],
+  ["signOut, destroy", "newProvider, signIn", ""],
+  ["disconnect, type, signOut, reload", "open", ""],  // with a draft
+  ["destroy", "newProvider", ""],
+  ["signOut", "signIn", "one two"],
+  ["", "type, signOut, reload, open", "one two three"],
+]) {
+  test(`edits that another tab has discarded ${saved ? "stay if needed" : "do not return"}: ${before && `${before}, `}discard, ${afterwards}`, async (t) => {
+    const { tab, open, recover } = await openWithout(t, "stopped");
+    const steps = {
+      open: () => open(tab),
+      reload: () => tab.reload(),
+      type: () => append(tab, " three"),
+      signIn: () => tab.run(async () => { await pipit.signIn({ name: "ann" }); }),
+      signOut: () => tab.run(() => pipit.signOut()),
+      destroy: () => tab.run(() => provider.destroy()),
+      disconnect: () => tab.run(() => provider.disconnect()),
+      newProvider: () => tab.run(() => { globalThis.provider = new provider.constructor(pipit, "doc.plan", new provider.doc.constructor()); }),
+    };
+    const take = async (names) => { for (const name of names.match(/\w+/g) ?? []) await steps[name](); };
+    await append(tab, "one");
+    const other = await open();
+    await other.until(() => pipit.countUnsent() === 1);
+    await other.reload();  // so that its queue has the first edit
+    await open(other);
+    await append(tab, " two");  // after a sign-out, the other tab cannot see this one
+    await take(before);
+    await tab.run(() => { localStorage.step = 1; });
+    await other.until(() => localStorage.step === "1");
+    await other.run(() => { provider.destroy(); pipit.discard(pipit.waiting[0].id); pipit.close(); localStorage.step = 2; });
+    await tab.until(() => localStorage.step === "2");
+    await take(afterwards);
+    recover();
+    await tab.until(() => provider.synced && provider.saved && pipit.countUnsent() === 0);
+    await other.reload();
+    await open(other);
+    await other.until(() => provider.synced);
+    equal(await other.run(() => view.state.doc.toString()), saved);
+  });
+}
+
+test("a tab stops retrying refused edits that another tab has discarded", async (t) => {
+  const { world, tab, open } = await openWithout(t);
+  await world.ask("$JS.API.STREAM.DELETE.EDITS");
+  await append(tab, "refused");
+  await tab.run(() => provider.destroy());
+  const other = await open();
+  await other.until(() => pipit.waiting.length === 1);
+  await other.run(() => { provider.destroy(); pipit.discard(pipit.waiting[0].id); });
+  await tab.until(() => pipit.countUnsent() === 0);
+});
+
 test("without a storage the browser asks for a waiting message, unless the page has turned that off", async (t) => {
   const { tab, open } = await openWithout(t, "stopped", { storage: null });
   const send = () => { pipit.send("doc.plan.note", "unsent"); };

@@ -131,7 +131,7 @@ test("a tab that is still signed in stores its own messages again, and sends tho
   line.heal();
   await shows(staying, ["ann: moved", "ann: before the reload", "ann: after it"]);
   await signIn(leaving, "ann");
-  await leaving.until(() => visitor.pipit.countUnsent() === 0 && localStorage.length === 0);
+  await leaving.until(() => visitor.pipit.countUnsent() === 0 && Object.keys(localStorage).every((key) => key.includes(" discard ")));
   equal(await world.stored("CHAT"), 3);
 });
 
@@ -150,23 +150,51 @@ test("a moved message waits for the same servers", async (t) => {
   await shows(tab, ["ann: moved"]);
 });
 
-test("discard() tells whether another tab may have sent the message", async (t) => {
-  const { world, visit } = await start(t), writer = await visit("ann");
-  await writer.run(() => { visitor.pipit.send("chat.kitchen", "sent"); });
-  for (const text of ["tried", "untried"]) await writer.run((each) => { visitor.pipit.send("nowhere", each); }, text);
-  // Only the second tab gets a connection.
-  const other = await visit("ann", { prepare: `() => {
-    globalThis.WebSocket = class extends WebSocket { constructor() { super(${JSON.stringify(world.hub.websocketUrl)}); } };
-  }` });
-  await other.until(() => visitor.pipit.waiting.length === 2 && visitor.pipit.waiting[0].error);
-  await writer.until(() => localStorage.length === 2 && Object.values(localStorage).filter((value) => JSON.parse(value)?.isUntried).length === 1);
-  deepEqual(await writer.run(() => visitor.pipit.waiting.map(({ id, text }) => [text, visitor.pipit.discard(id)])),
-            [["sent", false], ["tried", false], ["untried", true]]);
+test("discard() returns true only for a message that no other tab can have sent", async (t) => {
+  const { world, line } = await start(t), storage = new MemoryStorage();
+  const [writer, alone] = await Promise.all([storage, null].map((each) => world.page(Pipit, { sub: "ann" }, { servers: line.url, storage: each })));
+  const errors = [writer, alone].map((pipit) => pipit.send("chat.lobby", "regretted").catch((error) => error));
+  // The writer does not see the changes of a duplicated tab, and sees those to localStorage only after a delay.
+  await world.page(Pipit, null, { storage: new MemoryStorage(storage) });
+  await eventually(async () => await world.stored("CHAT") === 1);
+  deepEqual([writer, alone].map((pipit) => pipit.discard(pipit.waiting[0].id)), [false, true]);
+  deepEqual((await Promise.all(errors)).map(({ unsent }) => unsent.mayBeStored), [true, undefined]);
+});
 
-  await send(writer, "from the storage");
-  await writer.reload();
-  await visit(null, { tab: writer });
-  equal(await writer.run(() => visitor.pipit.discard(visitor.pipit.waiting[0].id)), false);
+for (const state of ["is offline", "is retrying", "has signed out and left the page"]) {
+  test(`a message that another tab has discarded is not sent by its writer, which ${state}`, async (t) => {
+    const { world, line, visit } = await start(t), writer = await visit("ann"), isAway = state.includes("left");
+    await writer.run(() => { visitor.pipit.send("nowhere", "regretted").catch((error) => { globalThis.isDiscarded = error.isDiscarded; }); });
+    if (state === "is retrying") {
+      line.heal();
+      await writer.until(() => visitor.pipit.waiting[0].error);
+    }
+    const other = await visit(null);
+    await has(other, "localStorage", ["regretted"]);
+    await signIn(other, "ann");
+    if (isAway) {
+      await signOut(writer);
+      await writer.reload();  // no Pipit receives the storage events
+      await has(other, "localStorage", []);
+    }
+    await other.run(() => { visitor.pipit.discard(visitor.pipit.waiting[0].id); localStorage.done = 1; });
+    await writer.until(() => localStorage.done);
+    if (isAway) await visit("ann", { tab: writer });
+    line.heal();
+    if (!isAway) await writer.until(() => globalThis.isDiscarded);
+    deepEqual([await waitingIn(writer), await countUnsent(writer), await world.stored("CHAT")], [[], 0, 0]);
+    doesNotMatch(await writer.run(() => JSON.stringify(localStorage)), /ann|nowhere|regretted/);
+  });
+}
+
+test("a page removes the record of a discard after a week", async (t) => {
+  const { visit } = await start(t), tab = await visit("ann");
+  await tab.run(() => { visitor.pipit.send("chat.lobby", "regretted").catch(() => {}); visitor.pipit.discard(visitor.pipit.waiting[0].id); });
+  for (const [days, count] of [[6, 1], [8, 0]]) {
+    await tab.reload();
+    await visit(null, { tab, prepare: `() => { const { now } = Date; Date.now = () => now() + ${days} * 24 * 3_600_000; }` });
+    equal(await tab.run(() => localStorage.length), count);
+  }
 });
 
 test("a moved message that another tab has discarded does not come back, unlike one whose stub has expired", async (t) => {

@@ -230,7 +230,10 @@ export interface Waiting {
   time: Date;
   /** Why the last attempt failed. The SDK will retry. */
   error?: string;
-  /** A message of `send` may have reached the server, so `discard` may come too late. That is assumed of those from the storage. */
+  /**
+   * This page may have sent the message, so `discard` may come too late. That is assumed of those from the storage.
+   * In `waiting`, it does not show the attempts of other tabs.
+   */
   mayBeStored?: boolean;
 }
 
@@ -238,7 +241,7 @@ export interface Waiting {
 export class SendError extends Error {
   constructor(message: string, unsent: Waiting, isDiscarded?: boolean);
   unsent: Waiting;
-  /** The page has called `discard`, or another tab has sent or discarded the message after a sign-out in this one. */
+  /** This or another tab has called `discard`, or another tab has sent the message after a sign-out in this one. */
   isDiscarded: boolean;
   /** Its `deadline` has passed. */
   isExpired: boolean;
@@ -317,9 +320,10 @@ export class Pipit {
    */
   request(subject: string, data?: string | Uint8Array, options?: RequestOptions): Promise<Message>;
   /**
-   * Discards a waiting message, whose `send` rejects. Returns false if it may still arrive: it has `mayBeStored`, it comes from the
-   * storage, or another tab has tried to send it.
+   * Discards a waiting message, whose `send` rejects. Returns true only if it is certain not to arrive: it lacks `mayBeStored`, and
+   * no storage has had it. Another tab may already have sent a message from a storage, so with `login` the result is usually false.
    * With an edit, it discards all unsaved edits of that document, unless the document has a provider, and always returns false.
+   * Another tab keeps the edits if the provider that made them is still open there, or if it has later edits of that document.
    */
   discard(id: string): boolean;
 

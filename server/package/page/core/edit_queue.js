@@ -33,6 +33,7 @@ const kForbiddenRetryMs = 60_000;  // new permissions usually come with a renewa
  * @property {Wish} wish
  * @property {string} [error]
  * @property {boolean} [isForbidden] Its last attempt lacked the permission, and the page has been told.
+ * @property {Provider[]} [providers] Those of its document when it was added. While one is open, new edits may build on it.
  * @property {(seqs: number[]) => void} [resolve] Missing if it comes from the storage.
  */
 
@@ -92,6 +93,9 @@ export class EditQueue {
   /** @param {string | undefined} author */
   #updatesOf(author) { return [...this.#updates.values()].filter(({ owner }) => owner === author); }
 
+  /** @param {string} subject */
+  #providersOf(subject) { return [...this.#providers].filter((provider) => provider.subject === subject); }
+
   /** Whether updates of a document wait for this author's login or for the stream. @param {string | undefined} author @param {string} subject */
   has(author, subject) { return this.#updatesOf(author).some((update) => update.subject === subject); }
 
@@ -132,9 +136,8 @@ export class EditQueue {
 
   /** @param {Session} session A session of the current user. */
   resume(session) {
-    this.#load();  // another tab may have been closed while offline
     this.#sending = { session, subjects: new Set() };
-    for (const { subject } of this.#own) this.#send(subject);
+    this.#load();  // another tab may have been closed while offline
   }
 
   /**
@@ -144,7 +147,8 @@ export class EditQueue {
   add(subject, frames, owner = /** @type {string} */ (this.#owner)) {
     const time = this.#lastTime = Math.max(Date.now(), this.#lastTime + 1), id = `${this.#tab} ${time}`;
     return new Promise((resolve) => {
-      this.#updates.set(id, { id, owner, subject, time, frames, seqs: [], sentAt: 0, resolve, wish: this.#page.access.wish(subject) });
+      const providers = this.#providersOf(subject);
+      this.#updates.set(id, { id, owner, subject, time, frames, seqs: [], sentAt: 0, providers, resolve, wish: this.#page.access.wish(subject) });
       this.#keep(owner);
       this.#page.changed();
       this.#send(subject);
@@ -154,10 +158,24 @@ export class EditQueue {
   /** Discards all updates of a document, unless a provider still builds on them. @param {string} id Of a message in `waiting`. */
   discard(id) {
     const subject = this.waiting.find((message) => message.id === id)?.subject;
-    if (subject === undefined || [...this.#providers].some((provider) => provider.subject === subject)) return;
+    if (subject === undefined || this.#providersOf(subject).length > 0) return;
     this.#load();  // includes later updates from other tabs
-    for (const update of this.#own.filter((each) => each.subject === subject)) this.#remove(update);
+    for (const update of this.#own) if (update.subject === subject) this.#store.discard(nameOf(update));
+    this.#removeUntil(subject, Infinity);
     this.#keep();
+  }
+
+  /**
+   * Removes the updates and drafts that a document had at a time. If a later update or an open provider may build on the updates,
+   * all of them stay.
+   * @param {string} subject @param {number} time
+   */
+  #removeUntil(subject, time) {
+    const updates = this.#own.filter((update) => update.subject === subject);
+    if (updates.some((update) => update.time > time || update.providers?.some((provider) => this.#providers.has(provider)))) return;
+    for (const update of updates) this.#remove(update);
+    for (const draft of this.#store.list("draft "))
+      if (draft.owner === this.#owner && `${draft.subject}.edits` === subject && (draft.time ?? 0) <= time) this.#store.set(`draft ${draft.id}`, undefined);
   }
 
   /** The stream may have lost messages, so a partly stored update is sent again whole. @param {string} subject */
@@ -172,6 +190,7 @@ export class EditQueue {
     return () => { this.#providers.delete(provider); };
   }
 
+  /** Takes over the updates and discards of other tabs, and starts to send. */
   #load() {
     /** @type {(Update & { base64: string[] })[]} */ const stored = this.#store.list("edits ").filter(({ owner }) => owner === this.#owner);
     for (const { base64, ...update } of stored.sort((a, b) => a.time - b.time)) {
@@ -179,7 +198,12 @@ export class EditQueue {
         this.#updates.set(update.id, { ...update, frames: base64.map(fromBase64), seqs: [], sentAt: 0, wish: this.#page.access.wish(update.subject) });
       this.#lastTime = Math.max(this.#lastTime, update.time);
     }
+    for (const update of this.#own) {
+      const time = this.#store.discardedAt(nameOf(update));
+      if (time && this.#updates.has(update.id)) this.#removeUntil(update.subject, time);
+    }
     this.#page.changed();
+    for (const { subject } of this.#own) this.#send(subject);
   }
 
   /** Persists the longest possible prefix of each document's queue. It checks the storage, because the page may have cleared it. */
@@ -225,6 +249,8 @@ export class EditQueue {
 
   /** Sends up to `count` missing parts together. @param {Session} session @param {Update} update @param {number} count */
   async #advance(session, update, count) {
+    if (this.#store.discardedAt(nameOf(update))) this.#load();  // removes it, unless later edits need it
+    if (!this.#updates.has(update.id)) return;
     if (this.#isSettledElsewhere(update)) return this.#settle(update);
     const isStale = () => Math.abs(Date.now() - update.sentAt) > kUnfinishedLifeMs / 2;
     if (isStale() || update.seqs.length === 0) Object.assign(update, { seqs: [], sentAt: Date.now() });
@@ -258,7 +284,7 @@ export class EditQueue {
     const isRepeated = update.isForbidden && isForbidden(error);
     update.isForbidden = isForbidden(error);
     if (isRepeated || error instanceof TimeoutError) return;  // after a timeout, nothing has refused it
-    const providers = [...this.#providers].filter(({ subject }) => subject === update.subject);
+    const providers = this.#providersOf(update.subject);
     for (const { refused } of providers) refused(error);
     if (providers.length === 0) this.#page.report(new Error(`An edit for ${update.subject} cannot be saved: ${update.error}`, { cause: error }));
   }

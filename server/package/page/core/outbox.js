@@ -154,6 +154,7 @@ export class Outbox {
       }
       this.#lastTime = Math.max(this.#lastTime, entry.time);
     }
+    for (const name of this.own.map(nameOf)) if (this.#store.discardedAt(name)) this.drop(name);
     for (const entry of this.own) this.#checkDeadline(entry);
     this.#page.changed();
   }
@@ -179,7 +180,7 @@ export class Outbox {
       throw new SendError("Too much is waiting to be sent.", unsent);
     const entry = { id, owner, subject, text, time, checked, since: serverTime - kClockMarginMs, ...extras };
     const previous = own.filter((each) => each.subject === subject).at(-1);
-    const stored = { ...entry, base64: data && toBase64(data), isUntried: true };
+    const stored = { ...entry, base64: data && toBase64(data) };
     const isOnlyInMemory = !this.#store.set(nameOf({ ...entry, data }), stored, previous && nameOf(previous));
     return new Promise((resolve, reject) => {
       const added = { ...entry, data, isOnlyInMemory, resolve, reject, wish: this.#page.access.wish(subject) };
@@ -201,14 +202,15 @@ export class Outbox {
   discard(id) {
     const entry = this.#entries.get(id);
     if (!entry || entry.owner !== this.#owner) return false;
-    // Only the writer can be certain, because a writer sends its entry even if that has left the storage.
-    const mayBeStored = entry.mayBeStored || !entry.resolve || !(entry.isOnlyInMemory || this.#store.isUntried(nameOf(entry)));
+    // Another tab may be sending whatever has been in a storage. No storage can rule that out, because tabs see each other's changes late.
+    const mayBeStored = entry.mayBeStored || !entry.isOnlyInMemory;
+    this.#store.discard(nameOf(entry));
     entry.reject ??= () => {};
     this.#settle(entry, new SendError("The message was discarded.", waitingOf({ ...entry, mayBeStored }), true));
     return !mayBeStored;
   }
 
-  /** Another tab has settled an entry that a sign-out moved here. The storage does not tell how. @param {string} name */
+  /** Another tab has discarded an entry, or has settled one that a sign-out moved here. @param {string} name */
   drop(name) {
     const entry = [...this.#entries.values()].find((each) => nameOf(each) === name);
     if (!entry) return;
@@ -259,7 +261,9 @@ export class Outbox {
     for (let failures = 0, hasSearched = false; session.isOpen && this.#entries.has(id) && this.#checkDeadline(entry);) {
       const { login } = session;
       try {
-        if (this.#isSettledElsewhere(entry)) {
+        if (this.#store.discardedAt(nameOf(entry))) {
+          this.drop(nameOf(entry));
+        } else if (this.#isSettledElsewhere(entry)) {
           this.#settle(entry, 0);
         } else if (this.#arrivesInWindow(entry)) {
           await this.#attempt(session, entry);
@@ -296,7 +300,6 @@ export class Outbox {
   async #attempt(session, entry) {
     const { mayBeStored } = entry;
     entry.mayBeStored = true;
-    if (!entry.resolve) this.#store.markTried(nameOf(entry));  // for discard() in the tab that wrote it
     if (!mayBeStored) this.#page.changed();
     try {
       this.#settle(entry, await this.#publish(session, entry));

@@ -3,10 +3,13 @@
 //
 // A tab takes a value that has left localStorage for sent or discarded. So a sign-out leaves a stub in place of each value that it
 // moves. The stub names neither the user nor the subject, and it tells the tab that wrote the value to store it again.
+//
+// The writer and a tab that has moved a value keep their copies when it leaves localStorage, because the page may have cleared the
+// storage. So a discard leaves a record, with only its time, which these tabs check before they send a copy.
 /** @import { Store } from "./store.js" */
 import { randomId } from "./messages.js";
 
-const kUnsent = /^(waiting|unsent|edits|draft)\b/;  // the names of outbox.js, edit_queue.js and drafts.js
+const kUnsent = /^(waiting|unsent|edits|draft|discard)\b/;  // the names of outbox.js, edit_queue.js, drafts.js and discard()
 const kMessage = /^(waiting|unsent)\b/;
 const kStubLifeMs = 7 * 24 * 3_600_000;
 
@@ -16,14 +19,14 @@ const kStubLifeMs = 7 * 24 * 3_600_000;
  * @property {string} subject
  * @property {number} [time] Orders the values of a subject.
  * @property {string} [tab] The id of the tab that wrote it.
- * @property {boolean} [isUntried] No page but its writer has tried to send it. Its stub has this field too.
  * @property {string} [movedFrom] The name of the shared store to which it returns when its owner signs in.
  */
 
-/** Earlier SDKs skip a value with this owner, too. @param {boolean} isUntried */
-const newStub = (isUntried) => ({ owner: null, movedAt: Date.now(), ...isUntried && { isUntried } });
+/** Earlier SDKs skip a value with this owner, too. */
+const newStub = () => ({ owner: null, movedAt: Date.now() });
 const isStub = (/** @type {string | null | undefined} */ text) => Boolean(text?.startsWith('{"owner":null,'));
-const isExpired = (/** @type {{ movedAt: number }} */ { movedAt }) => Math.abs(Date.now() - movedAt) > kStubLifeMs;
+/** @param {{ movedAt?: number, discardedAt?: number }} value */
+const isExpired = ({ movedAt, discardedAt }) => Math.abs(Date.now() - Number(movedAt ?? discardedAt)) > kStubLifeMs;
 
 /** @param {Iterable<[string, Value]>} entries */
 const oldestFirst = (entries) => [...entries].sort(([, a], [, b]) => (a.time ?? 0) - (b.time ?? 0));
@@ -65,13 +68,15 @@ export class SharedStore {
   /** Whether a tab has removed the value, and not just moved it. @param {string} name */
   isRemoved(name) { return this.#shared.isRemoved(name) && this.#tab.isRemoved(name); }
 
-  /** Whether the value is still there, and no page but its writer has tried to send it. @param {string} name */
-  isUntried(name) { return (this.#shared.has(name) ? this.#shared : this.#tab).isUntried(name); }
-
-  /** Shortens the value, so that the change also fits into a full storage. @param {string} name */
-  markTried(name) {
-    for (const store of [this.#shared, this.#tab]) store.markTried(name);
+  /** The record is smaller than the value or stub that it replaces, so it also fits into a full storage. @param {string} name */
+  discard(name) {
+    const wasShared = this.#shared.has(name);
+    this.set(name, undefined);
+    if (wasShared) this.#shared.set(`discard ${name}`, { discardedAt: Date.now() });
   }
+
+  /** When a tab discarded the value, or 0. @param {string} name @returns {number} */
+  discardedAt(name) { return this.#shared.get(`discard ${name}`)?.discardedAt ?? 0; }
 
   /** The values whose names begin with `start`, and stubs, which belong to no user. @param {string} start */
   list(start) { return [...this.#shared.list(start), ...this.#tab.list(start).filter((value) => !this.#isForeign(value))]; }
@@ -140,8 +145,7 @@ export class SharedStore {
   #place(entries) {
     /** @type {Map<string, string>} */ const previous = new Map();
     const broken = new Set();  // an edit must not survive a reload without those before it
-    for (const [name, copy] of oldestFirst(entries)) {
-      const value = { ...copy, isUntried: this.isUntried(name) || undefined };
+    for (const [name, value] of oldestFirst(entries)) {
       const { owner, subject } = value, isShared = owner === this.#user && !this.#signedOut.has(owner);
       if (broken.has(subject)) {
         this.#tab.set(name, undefined);
@@ -172,6 +176,6 @@ export class SharedStore {
   /** @param {string} name */
   #leaveStub(name) {
     const text = this.#shared.text(name);
-    if (text && !isStub(text)) this.#shared.set(name, newStub(this.#shared.isUntried(name)));
+    if (text && !isStub(text)) this.#shared.set(name, newStub());
   }
 }

@@ -4,7 +4,7 @@ import { textOf } from "./errors.js";
 import { SharedStore } from "./shared_store.js";
 import { kRequestMs } from "./timing.js";
 
-/** @typedef {Pick<SharedStore, "exists" | "has" | "isRemoved" | "isUntried" | "list" | "markTried" | "set">} UnsentStore */
+/** @typedef {Pick<SharedStore, "discard" | "discardedAt" | "exists" | "has" | "isRemoved" | "list" | "set">} UnsentStore */
 
 /** Other runtimes may define the storages too, but one for all users of a process. */
 const isBrowser = () => Boolean(globalThis.document);
@@ -65,14 +65,10 @@ export class Store {
   /** As in SharedStore. @param {string} name */
   isRemoved(name) { return !this.has(name); }
 
-  /** As in SharedStore. @param {string} name */
-  isUntried(name) { return Boolean(this.get(name)?.isUntried); }
+  /** Unlike SharedStore, it keeps no record for other tabs. @param {string} name */
+  discard(name) { this.set(name, undefined); }
 
-  /** As in SharedStore. @param {string} name */
-  markTried(name) {
-    const value = this.get(name);
-    if (value?.isUntried) this.replace(name, { ...value, isUntried: undefined });
-  }
+  discardedAt() { return 0; }
 
   /** @param {string} name @returns {any} */
   get(name) { return this.#attempt(() => JSON.parse(this.text(name) ?? "null")) ?? undefined; }

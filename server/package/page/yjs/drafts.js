@@ -31,7 +31,7 @@ export class Drafts {
   keep(state, author) {
     const { store } = this.#internals, id = randomId();
     if (!store.exists || state.length > kMaxKeptBytes) return false;
-    const draft = { id, owner: author, subject: this.#subject, base64: toBase64(state) };
+    const draft = { id, owner: author, subject: this.#subject, time: Date.now(), base64: toBase64(state) };
     if (!store.set(`draft ${id}`, draft)) return false;
     this.clear();
     this.#ids.push(id);
