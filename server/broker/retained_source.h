@@ -10,6 +10,9 @@ namespace pipit {
 
 // Its value is the decimal number of the source.
 inline constexpr std::string_view kRetainedSourceLink = "Nmqtt-RLink";
+// The version of a change: see parts/mqtt/retained/retained_version.cc. A record with this header but without a source counts
+// as a change by this server's clients, so a link sends both headers only to a peer that writes the source.
+inline constexpr std::string_view kRetainedVersion = "Nmqtt-RVersion";
 
 inline constexpr uint64_t kFromOwnClient = 0;
 // The record does not say. It is from an earlier release, or from nats-server.

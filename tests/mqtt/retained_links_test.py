@@ -2,6 +2,8 @@
 """Linked Pipits agree on retained messages after outages, crashes and restores, within the link's permissions and their limits.
 
 retained_links_test.py PIPIT [CASE | --slow]     Without either, it runs all cases except those in SLOW.
+
+$OLD_PIPIT: the binary of the previous release
 """
 
 import base64
@@ -22,6 +24,8 @@ from tests.mqtt.home import Home, run_cases
 from tests.support.jetstream_client import ask_api
 from tests.support.line import Line
 from tests.support.server_process import (
+    Client,
+    Skipped,
     attempts,
     await_link_interest,
     beside_genuine,
@@ -40,7 +44,7 @@ class Site(Home):
     """A server that accepts leaf nodes, and has a Line to each of its hubs."""
 
     def __init__(self, name: str, *hubs: "Site", remote: str = "", leafnodes: str = "", mqtt: str = "", top: str = "",
-                 max_file: str = "1G", is_hub: bool = False, is_named: bool = True) -> None:
+                 max_file: str = "1G", is_hub: bool = False, is_named: bool = True, binary: str = "") -> None:
         self.edges: list[Line] = []
         self.lines = [Line(leaf_port(hub)) for hub in hubs]
         self.hubs = hubs
@@ -54,7 +58,7 @@ class Site(Home):
         server_name, domain = (f"server_name: {name}", f"domain: {name},") if is_named else ("", "")
         super().__init__(mqtt, f'{top}\nreactors: 2\n{server_name}\nleafnodes {{ {listens}\n{leafnodes}\n'
                                f'reconnect: "50ms", remotes [ {remotes} ] }}',
-                         f'jetstream {{ store_dir: "@DIR@/js", {domain} max_file: {max_file} }}')
+                         f'jetstream {{ store_dir: "@DIR@/js", {domain} max_file: {max_file} }}', binary)
 
     def __exit__(self, *raised: object) -> None:
         with self._lines:
@@ -151,6 +155,10 @@ class Site(Home):
         self.launch()
         for line in self.edges:
             line.target = leaf_port(self)
+
+    def upgrade(self, meanwhile: Callable[[], object]) -> None:
+        self.binary = self._command[0] = os.path.abspath(sys.argv[1])
+        self.reboot(signal.SIGTERM, meanwhile)
 
     def back_up(self) -> None:
         self.reboot(signal.SIGTERM, lambda: shutil.copytree(self.folder / "js", self.folder / "backup"))
@@ -720,6 +728,33 @@ def case_an_export_has_no_markers_or_notes() -> None:
                     watcher = home.device()
                     if kept:
                         wait_until(lambda watcher=watcher: watcher.subscribe("t/#") and [each.payload for each in watcher.waiting()] == [b"1"])
+
+
+def case_a_peer_without_the_exchange_gets_no_version_or_source() -> None:
+    with Site("hub") as hub, Site("van", hub) as van:
+        peer = Client(leaf_port(hub), name="old", server_id="old", headers=True)
+        peer.send("LS+ $MQTT.rmsgs.>")
+        peer.flush()
+        for site in (hub, van):
+            site.put(door="open")
+            while not (line := peer.line()).startswith("HMSG $MQTT.rmsgs.t.door "):
+                pass
+            copy = peer.payload(int(line.split()[-1]))
+            check(b"Nmqtt-RTopic" in copy and b"Nmqtt-RVersion" not in copy and b"Nmqtt-RLink" not in copy, copy)
+            check(copy.endswith(b"\r\n\r\nopen"), copy)
+
+
+def case_an_upgraded_edge_brings_no_old_values_back() -> None:
+    if not (old := os.environ.get("OLD_PIPIT")):
+        raise Skipped("OLD_PIPIT is not set")
+    with Site("hub") as hub, Site("van", hub, binary=old) as van, Site("bus", hub) as bus:
+        wait_until(lambda: van.put(own="van") or hub.values() == {"own": "van"})
+        wait_until(lambda: hub.put(changed="old", deleted="old") or len(van.values()) == 3)
+        bus.put(relayed="old")
+        wait_until(lambda: van.record("t.relayed")[0])
+        van.upgrade(meanwhile=lambda: hub.put(changed="new", deleted="", relayed="new"))
+        van.catch_up()
+        agree(hub, van, bus, own="van", changed="new", relayed="new")
 
 
 def case_a_link_without_retained_messages_creates_no_streams() -> None:

@@ -29,6 +29,7 @@
 #include "server/broker/link_id.h"
 #include "server/broker/mqtt_subjects.h"
 #include "server/broker/reactor.h"
+#include "server/broker/retained_source.h"
 #include "server/parts/leaf/leaf_link.h"
 #include "server/parts/leaf/link_confinement.h"
 #include "server/parts/leaf/local_traffic.h"
@@ -100,6 +101,13 @@ bool is_from_outbox(const proto::Message& message, uint64_t origin_cid) {
   return headers;
 }
 
+[[gnu::cold]] std::string without_retained_stamp(std::string_view block) {
+  std::string headers(block);
+  proto::remove_header(headers, kRetainedVersion);
+  proto::remove_header(headers, kRetainedSourceLink);
+  return headers;
+}
+
 }  // namespace
 
 Delivered LeafLink::deliver(const router::SubRef& ref, const proto::Message& message,
@@ -138,6 +146,11 @@ Delivered LeafLink::deliver(const router::SubRef& ref, const proto::Message& mes
           message.subject, size,
           "a visitor's Nats-Expected-Last-Msg-Id could stop a stream of the cluster");
     scoped = without_expected_id(scoped ? std::string_view(*scoped) : message.headers());
+    size = scoped->size() + message.body().size();
+  }
+  if (is_special && mqtt_channel_ == nullptr && message.header_size != 0 &&
+      to.starts_with(kMqttRetained)) [[unlikely]] {
+    scoped = without_retained_stamp(scoped ? std::string_view(*scoped) : message.headers());
     size = scoped->size() + message.body().size();
   }
   if (peer_.max_payload > 0 && size > to_size(peer_.max_payload) &&

@@ -13,9 +13,8 @@
 namespace pipit::mqtt {
 namespace {
 
-// The version, the replaced version, the rank, and 1 for a dropped value or 2 for an expired one. A marker with the version 0
-// tells nothing about its topic.
-constexpr std::string_view kRetainedVersion = "Nmqtt-RVersion";
+// kRetainedVersion has the version, the replaced version, the rank, and 1 for a dropped value or 2 for an expired one.
+// A marker with the version 0 tells nothing about its topic.
 constexpr int kHexadecimal = 16;
 
 }  // namespace
