@@ -1,5 +1,6 @@
 #include "jetstream/follow/consumer_renewal.h"
 
+#include <algorithm>
 #include <utility>
 
 #include "jetstream/follow/follower.h"
@@ -11,29 +12,60 @@ namespace {
 constexpr int64_t kRenewalPollNs = 10'000'000'000;
 constexpr int64_t kRenewalRetryNs = 60'000'000'000;  // the origin may log each denied request
 
-// The reply to a request for the replaced consumer's info, or for its deletion.
+// The reply to any ConsumerRenewal::Question.
 struct RenewalReply {
   bool is_deleted = false, is_bound = false;
-  std::string deliver_subject;  // empty in the reply to a deletion
-  uint64_t acknowledged = 0;
+  std::string deliver_subject, retention;
+  std::vector<std::string> filters;
+  uint64_t start_seq = 0;
+  bool has_start_time = false;
+  uint64_t acknowledged = 0, acknowledged_seq = 0;  // by the consumer's count, and by the origin's
 };
-constexpr proto::JsonField<std::string> kRenewalConfigFields[] = {
-    {"deliver_subject", [](proto::JsonReader& json, std::string& subject) { json.read(subject); }},
+constexpr proto::JsonField<RenewalReply> kRenewalConfigFields[] = {
+    {"deliver_subject",
+     [](proto::JsonReader& json, RenewalReply& r) { json.read(r.deliver_subject); }},
+    {"retention", [](proto::JsonReader& json, RenewalReply& r) { json.read(r.retention); }},
+    {"filter_subject",
+     [](proto::JsonReader& json, RenewalReply& r) { json.read(r.filters.emplace_back()); }},
+    {"filter_subjects", [](proto::JsonReader& json, RenewalReply& r) { json.read(r.filters); }},
+    {"opt_start_seq", [](proto::JsonReader& json, RenewalReply& r) { json.read(r.start_seq); }},
+    {"opt_start_time",
+     [](proto::JsonReader& json, RenewalReply& r) {
+       std::string time;
+       json.read(time);
+       r.has_start_time = !time.empty();
+     }},
 };
-constexpr proto::JsonShape<std::string> kRenewalConfig{"ConsumerConfig", kRenewalConfigFields};
+constexpr proto::JsonShape<RenewalReply> kRenewalConfig{"ConsumerConfig", kRenewalConfigFields};
 constexpr proto::JsonField<RenewalReply> kRenewalFloorFields[] = {
     {"consumer_seq", [](proto::JsonReader& json, RenewalReply& r) { json.read(r.acknowledged); }},
+    {"stream_seq", [](proto::JsonReader& json, RenewalReply& r) { json.read(r.acknowledged_seq); }},
 };
 constexpr proto::JsonShape<RenewalReply> kRenewalFloor{"SequenceInfo", kRenewalFloorFields};
 constexpr proto::JsonField<RenewalReply> kRenewalFields[] = {
     {"success", [](proto::JsonReader& json, RenewalReply& r) { json.read(r.is_deleted); }},
     {"push_bound", [](proto::JsonReader& json, RenewalReply& r) { json.read(r.is_bound); }},
-    {"config", [](proto::JsonReader& json,
-                  RenewalReply& r) { json.read(r.deliver_subject, kRenewalConfig); }},
+    {"config", [](proto::JsonReader& json, RenewalReply& r) { json.read(r, kRenewalConfig); }},
     {"ack_floor", [](proto::JsonReader& json, RenewalReply& r) { json.read(r, kRenewalFloor); }},
 };
 
+// The first sequence that the replaced consumer may not have acknowledged. UINT64_MAX: messages from there on may not be copied.
+uint64_t first_unacknowledged(const RenewalReply& replaced, const StreamSource& source) {
+  if (replaced.filters != consumer_filters_of(source) ||
+      (replaced.has_start_time && replaced.acknowledged_seq == 0))
+    return UINT64_MAX;
+  return std::max({replaced.acknowledged_seq + 1, replaced.start_seq, source.opt_start_seq});
+}
+
 }  // namespace
+
+std::vector<std::string> consumer_filters_of(const StreamSource& source) {
+  std::vector<std::string> filters;
+  if (!source.filter_subject.empty()) filters = {source.filter_subject};
+  for (const SubjectTransformConfig& transform : source.subject_transforms)
+    filters.push_back(transform.source.empty() ? ">" : transform.source);
+  return filters;
+}
 
 ConsumerRenewal::ConsumerRenewal(FollowerWorld& world, const StreamSetup& stream,
                                  const StreamSource& source, RemoteConsumerName& name,
@@ -57,44 +89,80 @@ bool ConsumerRenewal::prepare(const std::string& subject) {
   return true;
 }
 
-void ConsumerRenewal::on_opened(bool is_durable) {
+void ConsumerRenewal::on_opened(bool is_durable, uint64_t start_seq) {
+  start_seq_ = start_seq;
   unanswered_.clear();
   due_ns_ = 0;
-  if (!is_durable && !name_.replaced().empty()) finish(true);
-}
-
-void ConsumerRenewal::tend(int64_t now_ns) {
   if (name_.replaced().empty()) return;
-  if (const auto answer = wire_->take_answer()) hear(answer->body, now_ns);
-  if (name_.replaced().empty() || now_ns < due_ns_) return;
-  if (unanswered_.empty()) return ask(api::consumer_info(source_.name, name_.replaced()), now_ns);
-  report_undeleted("no reply on " + std::exchange(unanswered_, {}) +
-                   "; check the link's permissions, or the export and import");
-  due_ns_ = now_ns + kRenewalRetryNs;
+  if (!is_durable) return finish(true);
+  // A late reply may concern an earlier consumer of the current name.
+  wire_->listen({});
+  (void)wire_->take_answer();
+  reply_.clear();
 }
 
-void ConsumerRenewal::ask(const api::Request& request, int64_t now_ns) {
-  if (reply_.empty()) reply_ = "$JSC.R." + world_.settings.new_id().substr(0, 8);
-  unanswered_ = subject_of_(request);
+uint64_t ConsumerRenewal::tend(int64_t now_ns) {
+  if (name_.replaced().empty()) return 0;
+  if (const auto answer = wire_->take_answer())
+    if (const uint64_t seq = hear(answer->body, now_ns); seq != 0) return seq;
+  if (name_.replaced().empty() || now_ns < due_ns_) return 0;
+  if (unanswered_.empty()) {
+    ask(Question::replaced_info, now_ns);
+  } else if (question_ == Question::retention) {
+    start_seq_ = 0;  // the link may lack the permission for this request
+    ask(Question::replaced_info, now_ns);
+  } else {
+    report_undeleted("no reply on " + std::exchange(unanswered_, {}) +
+                     "; check the link's permissions, or the export and import");
+    due_ns_ = now_ns + kRenewalRetryNs;
+  }
+  return 0;
+}
+
+void ConsumerRenewal::ask(Question question, int64_t now_ns) {
+  if (std::exchange(question_, question) != question || reply_.empty())
+    reply_ = "$JSC.R." + world_.settings.new_id().substr(0, 8);
+  const std::string& consumer =
+      question == Question::current_deletion ? name_.current() : name_.replaced();
+  unanswered_ = subject_of_(question == Question::retention ? api::stream_info(source_.name)
+                            : question == Question::replaced_info
+                                ? api::consumer_info(source_.name, consumer)
+                                : api::delete_consumer(source_.name, consumer));
   due_ns_ = now_ns + kRenewalPollNs;
   wire_->ask(unanswered_, reply_, {}, {});
 }
 
-void ConsumerRenewal::hear(const std::string& body, int64_t now_ns) {
-  if (const auto error = read_api_error(body)) {
-    if (error->is(JsErr::consumer_not_found)) return finish(true);
+// Returns the result of tend().
+uint64_t ConsumerRenewal::hear(const std::string& body, int64_t now_ns) {
+  const auto error = read_api_error(body);
+  RenewalReply reply;
+  if (!error)
+    proto::JsonReader(body, false)
+        .read(reply, proto::JsonShape<RenewalReply>{"ConsumerInfo", kRenewalFields});
+  const bool is_gone = reply.is_deleted || (error && error->is(JsErr::consumer_not_found));
+  if (is_gone && question_ == Question::current_deletion) return unacknowledged_seq_;
+  if (is_gone) {
+    finish(true);
+  } else if (question_ == Question::retention) {
+    ask(reply.retention == "workqueue" ? Question::current_deletion : Question::replaced_deletion,
+        now_ns);
+  } else if (error) {
     unanswered_.clear();
     due_ns_ = now_ns + kRenewalPollNs;
-    return report_undeleted(error->description);
+    report_undeleted(error->description);
+  } else if (!reply.deliver_subject.empty()) {
+    unacknowledged_seq_ = first_unacknowledged(reply, source_);
+    judge({reply.deliver_subject, reply.acknowledged}, reply.is_bound, now_ns);
   }
-  RenewalReply reply;
-  proto::JsonReader(body, false)
-      .read(reply, proto::JsonShape<RenewalReply>{"ConsumerInfo", kRenewalFields});
-  if (reply.is_deleted) return finish(true);
-  if (reply.deliver_subject.empty()) return;
-  const Activity activity{reply.deliver_subject, reply.acknowledged};
+  return 0;
+}
+
+// Decides on the replaced consumer by its info.
+void ConsumerRenewal::judge(const Activity& activity, bool is_bound, int64_t now_ns) {
   if (first_seen_ && *first_seen_ != activity) return finish(false);
-  if (!reply.is_bound) return ask(api::delete_consumer(source_.name, name_.replaced()), now_ns);
+  if (!is_bound)
+    return ask(unacknowledged_seq_ < start_seq_ ? Question::retention : Question::replaced_deletion,
+               now_ns);
   first_seen_ = activity;
   unanswered_.clear();
   undeleted_.clear();

@@ -5,12 +5,16 @@
 //
 // 1. Store both names, once the origin is reachable.
 // 2. RemoteOrigin creates the new consumer.
-// 3. Delete the replaced one when it has no reader. No start draws another name until the origin has confirmed that.
+// 3. Wait until the replaced one has no reader. A work queue would keep the copied messages that it has not acknowledged forever.
+//    So if the new consumer begins after those, delete it, and let RemoteOrigin create it again from the first of them.
+//    An interest stream needs no such step, and would lose the consumer's backlog.
+// 4. Delete the replaced one. No start draws another name until the origin has confirmed that.
 //
 // After a crash, the origin may take the old link for a reader until that link times out. So only a consumer that advances, or
 // that changes its reader, counts as another server's, and is never deleted.
 //
-// Step 3 also deletes the consumer of a source whose filter or transforms have changed.
+// Step 4 also deletes the consumer of a source whose filter or transforms have changed. Step 3 needs equal filters, because
+// a wider one would acknowledge messages that were never copied.
 //
 // One thread at a time: that of Followers.
 #pragma once
@@ -19,6 +23,7 @@
 #include <memory>
 #include <optional>
 #include <string>
+#include <vector>
 
 #include "jetstream/follow/remote_consumer_name.h"
 #include "jetstream/follow/remote_wire.h"
@@ -27,6 +32,9 @@
 namespace pipit::js {
 
 struct FollowerWorld;
+
+// The filters of the consumer by which `source` is read; empty: all subjects.
+std::vector<std::string> consumer_filters_of(const StreamSource& source);
 
 class ConsumerRenewal {
  public:
@@ -39,9 +47,11 @@ class ConsumerRenewal {
   // Call it before each request for the consumer. `subject` is that of such a request. False: the name is not stored yet.
   bool prepare(const std::string& subject);
   // The consumer of the current name is open. `is_durable`: false if the origin deletes unused consumers by itself.
-  void on_opened(bool is_durable);
-  // Call it regularly while that consumer is open.
-  void tend(int64_t now_ns);
+  // `start_seq` is its opt_start_seq, or 0 if nothing could prove that earlier messages were copied.
+  void on_opened(bool is_durable, uint64_t start_seq);
+  // Call it regularly while that consumer is open. If step 3 has deleted it, this returns the sequence at which it has to
+  // begin again; otherwise 0.
+  [[nodiscard]] uint64_t tend(int64_t now_ns);
   // [any thread] Ends the subscription for replies.
   void close() { wire_->close({}); }
 
@@ -56,8 +66,11 @@ class ConsumerRenewal {
     bool operator==(const Activity&) const = default;
   };
 
-  void ask(const api::Request& request, int64_t now_ns);
-  void hear(const std::string& body, int64_t now_ns);
+  enum class Question : uint8_t { replaced_info, retention, current_deletion, replaced_deletion };
+
+  void ask(Question question, int64_t now_ns);
+  uint64_t hear(const std::string& body, int64_t now_ns);
+  void judge(const Activity& activity, bool is_bound, int64_t now_ns);
   void finish(bool is_gone);
   void report_undeleted(const std::string& cause);
 
@@ -68,11 +81,14 @@ class ConsumerRenewal {
   const SubjectOf subject_of_;
   const std::shared_ptr<RemoteWire> wire_;
   std::optional<store::Ticket> ticket_;  // of the record with the new name, until it is durable
-  std::string reply_;                    // the same for all requests, so that late replies count
-  std::string unanswered_;               // the subject of the open request
-  int64_t due_ns_ = 0;                   // of the next request
-  std::optional<Activity> first_seen_;   // while the replaced consumer had a reader
+  std::string reply_;       // the same for repeats of a request, so that late replies count
+  std::string unanswered_;  // the subject of the open request
+  int64_t due_ns_ = 0;      // of the next request
+  std::optional<Activity> first_seen_;  // while the replaced consumer had a reader
   std::string undeleted_;
+  Question question_ = Question::replaced_info;  // of the latest request
+  uint64_t start_seq_ = 0;  // as in on_opened(); 0 also if the origin does not report its retention
+  uint64_t unacknowledged_seq_ = 0;  // the first one of the replaced consumer
 };
 
 }  // namespace pipit::js

@@ -123,10 +123,12 @@ void RemoteOrigin::log(Settings::Say level, const std::string& text) const {
 }
 
 void RemoteOrigin::begin(Start start) {
-  caught_up_seq_ = 0;
+  caught_up_seq_ = unacknowledged_seq_ = 0;
   is_new_stream_ = starts_over_ = false;
   start_ = std::move(start);
   last_ = start_.seq > 0 ? start_.seq - 1 : 0;
+  const int64_t read_ns = start_.last_read.message_ns;
+  begun_at_ = {start_.has_copied ? last_ : 0, read_ns == INT64_MAX ? 0 : read_ns};
   // The origin refuses a new deliver subject for a durable consumer while the old one has a subscriber.
   if (state_ == State::open) wire_->listen({});
   state_ = State::closed;
@@ -156,7 +158,11 @@ bool RemoteOrigin::is_lost() {
   const Loss loss = liveness_.check(now);
   if (loss == Loss::none) {
     if (!possible_leftovers_.empty()) look_for_leftover(now);
-    renewal_.tend(now);
+    if (const uint64_t seq = renewal_.tend(now); seq != 0) {
+      reopen("its former consumer has not acknowledged all copied messages");
+      unacknowledged_seq_ = seq;
+      return true;
+    }
     check_origin(now);
     // A mirror keeps its idle consumer. While a message is pending, its timestamp may still refute the origin's state.
     if (is_mirror_ || pending_ > 0 || !check_.has_other_history()) return false;
@@ -276,9 +282,7 @@ std::string RemoteOrigin::consumer_config(const std::string& name) const {
     config.max_ack_pending = kMostUnacknowledged;
     config.direct = false;
   }
-  if (!source_.filter_subject.empty()) config.filter_subjects = {source_.filter_subject};
-  for (const SubjectTransformConfig& transform : source_.subject_transforms)
-    config.filter_subjects.push_back(transform.source.empty() ? ">" : transform.source);
+  config.filter_subjects = consumer_filters_of(source_);
   if (config.filter_subjects.size() == 1) {
     config.filter_subject = config.filter_subjects.front();
     config.filter_subjects.clear();
@@ -451,7 +455,7 @@ void RemoteOrigin::hear(const std::function<void(const Opened&)>& opened,
   is_new_stream_ = is_new_stream_ || changed;
   if (changed) {
     last_ = 0;
-    start_.position = {};
+    start_.position = begun_at_ = {};
   }
   const bool is_durable_from_start = !reply.config->durable.empty() && reply.config->start_seq <= 1;
   begin_check(identity, reply.pending > 0 || is_durable_from_start);
@@ -460,10 +464,11 @@ void RemoteOrigin::hear(const std::function<void(const Opened&)>& opened,
   pending_ = reply.pending;
   consumed_ = consumed_seq_ = 0;
   consumer_start_ = reply.config->start_seq;
+  unacknowledged_seq_ = 0;
   replace_ = Replace::never;
   acknowledges_ = reply.config->acks != "none";
   name_.verify(!continues_);  // applies if the origin has not reported the consumer's owner
-  renewal_.on_opened(!reply.config->durable.empty());
+  renewal_.on_opened(!reply.config->durable.empty(), begun_at_.has_time() ? consumer_start_ : 0);
   list_leftovers();
   consumer_ns_ = source_.consumer && reply.created ? reply.created->unix_ns() : 0;
   // Without a stored record, assume that a consumer older than the last message delivered it. INT64_MAX is a placeholder.

@@ -160,6 +160,8 @@ class RemoteOrigin {
 
   State state_ = State::closed;
   Start start_;
+  ReadPosition
+      begun_at_;  // of begin(): no copied message up to this sequence is newer than this time
   bool is_new_stream_ = false;
   bool simple_ = false;         // the origin's server does not support `sourcing` consumers
   bool lacks_level_5_ = false;  // the origin's server does not support stream identities
@@ -190,7 +192,9 @@ class RemoteOrigin {
   // A durable consumer keeps the start that it was created with, so one that begins too late has to be replaced.
   enum class Replace : uint8_t { never, in_a_queue, always };
   Replace replace_ = Replace::never;
-  uint64_t consumer_start_ = 0;            // opt_start_seq of the open consumer
+  uint64_t consumer_start_ = 0;  // opt_start_seq of the open consumer
+  uint64_t unacknowledged_seq_ =
+      0;  // if not 0, the next consumer begins there: see ConsumerRenewal
   uint64_t origin_last_seq_ = UINT64_MAX;  // as check_origin() has learned since it was opened
   bool has_new_identity_ = false;  // and the origin has not sent its info or a delivery since
   int gaps_ = 0;                   // since the last progress

@@ -39,6 +39,7 @@ constexpr proto::JsonField<CheckedOrigin> kCheckedOriginFields[] = {
 
 // 0: the start is not a sequence.
 uint64_t RemoteOrigin::first_to_deliver() const {
+  if (unacknowledged_seq_ != 0) return unacknowledged_seq_;
   // A front-end server compares its copies itself. Without any time, a job at the position would be copied again.
   const bool rereads = start_.position.seq != 0 &&
                        (start_.position.has_time() || start_.last_read.message_ns > 0) &&
@@ -162,8 +163,10 @@ Result<bool> RemoteOrigin::may_discard(const store::StoredMessage& message) cons
     if (copy.has_failed()) return copy.error();
     if (copy.is_found()) return copy.value().ts_ns == message.ts_ns;
   }
+  // A message that was read after the start may belong to another history, so its time proves nothing about earlier sequences.
+  const bool is_before_start = begun_at_.has_time() && message.seq <= begun_at_.seq;
   // Another consumer of the same name may have wider filters.
-  return message.ts_ns <= start_.last_read.message_ns &&
+  return message.ts_ns <= (is_before_start ? begun_at_.ts_ns : start_.last_read.message_ns) &&
          consumer_ns_ == start_.last_read.consumer_ns;
 }
 

@@ -7,9 +7,9 @@
 import contextlib
 
 from tests.leaf.equal_names_test import await_consumers, leftovers
-from tests.leaf.fleet import FROM_HUB, Fleet, add_stream, await_payloads, store_random
+from tests.leaf.fleet import FROM_HUB, Fleet, add_copy, add_stream, await_payloads, store_random
 from tests.leaf.joined import PIPIT, await_links, cases
-from tests.support.jetstream_client import ask_api, await_consumer, await_stream
+from tests.support.jetstream_client import api, ask_api, await_consumer, await_stream
 from tests.support.nats_client import NatsClient
 from tests.support.server_process import (
     beside_genuine,
@@ -21,10 +21,16 @@ from tests.support.server_process import (
 )
 
 DELETIONS = '"$JS.hub.API.CONSUMER.DELETE.>", '
+FLOW_CONTROL = '"$JS.FC.>", '
 
 
 def without_domain(config):
     return config.replace(", domain: NAME", "")
+
+
+def muted(config):
+    """The edge cannot acknowledge."""
+    return without_domain(config).replace("deny_exports: [", "deny_exports: [" + FLOW_CONTROL)
 
 
 def await_gone(fleet, names):
@@ -92,6 +98,59 @@ def test_restarts_lose_and_repeat_nothing():
                 for name, payloads in sent.items():
                     await_payloads(edge.client, name, payloads)
                     await_stream(fleet.office, name, messages=len(payloads) if name == "limits" else 0)
+
+
+def test_a_work_queue_loses_the_jobs_that_were_copied_before_a_restart():
+    """The first start cannot acknowledge. Jobs before the copy's start stay, because they were never copied."""
+    for hub in beside_genuine(PIPIT, 14):
+        with Fleet(hub) as fleet:
+            edge = fleet.add("a", edit=muted)
+            sent = {}
+            for kind in ("mirror", "source"):
+                add_stream(fleet.office, kind, subjects=[f"hub.{kind}"], retention="workqueue")
+                store_random(fleet.office, f"hub.{kind}", [10] * 2)
+                add_copy(edge.client, kind, kind, kind, opt_start_seq=3)
+                sent[kind] = store_random(fleet.office, f"hub.{kind}", [10] * 5)
+                await_stream(edge.client, kind, messages=5)
+            edge.server.config.write_text(edge.server.config.read_text().replace(FLOW_CONTROL, ""))
+            restart(edge)
+            for kind, payloads in sent.items():
+                await_stream(fleet.office, kind, messages=2, last_seq=7)
+                payloads += store_random(fleet.office, f"hub.{kind}", [10])
+                await_stream(edge.client, kind, messages=len(payloads))
+                await_stream(fleet.office, kind, messages=2, first_seq=1, last_seq=8, consumer_count=1)
+            await_payloads(edge.client, "source", sent["source"])
+
+
+def test_an_interest_stream_keeps_the_new_consumer():
+    """Its backlog would be lost if a clone deleted the former consumer at the same time."""
+    with mirroring(edit=muted) as (fleet, edge, name):
+        prices = store_random(fleet.office, "prices", [10] * 5)
+        await_payloads(edge.client, "COPY", prices)
+        edge.server.config.write_text(edge.server.config.read_text().replace(FLOW_CONTROL, ""))
+        restart(edge)
+        await_stream(fleet.office, "PRICES", messages=0)
+        equal(edge.line.count(b"MSG $JS.hub.API.CONSUMER.DELETE."), edge.line.count(f"DELETE.PRICES.{name} ".encode()))
+
+
+def test_a_wider_filter_acknowledges_no_job_that_was_not_copied():
+    for hub in beside_genuine(PIPIT, 14):
+        with Fleet(hub) as fleet:
+            edge = fleet.add("a", edit=lambda config: config.replace("deny_exports: [", "deny_exports: [" + FLOW_CONTROL))
+            add_stream(fleet.office, "PRICES", subjects=["prices.*"], retention="workqueue")
+            add_stream(edge.client, "COPY", sources=[FROM_HUB | {"filter_subject": "prices.a"}])
+            names = await_consumers(edge, 1)
+            store_random(fleet.office, "prices.b", [10])
+            prices = store_random(fleet.office, "prices.a", [10] * 2)
+            await_payloads(edge.client, "COPY", prices)
+            api(edge.client, "STREAM.UPDATE.COPY", name="COPY", sources=[FROM_HUB | {"filter_subject": "prices.*"}])
+            await_gone(fleet, names)
+            edge.server.config.write_text(edge.server.config.read_text().replace(FLOW_CONTROL, ""))
+            restart(edge)
+            prices += store_random(fleet.office, "prices.b", [10])
+            await_payloads(edge.client, "COPY", prices)
+            wait_until(lambda: "error" in ask_api(fleet.office, "STREAM.MSG.GET.PRICES", seq=4))
+            await_stream(fleet.office, "PRICES", first_seq=1)
 
 
 def test_an_edge_with_a_domain_keeps_its_consumer():
