@@ -134,7 +134,7 @@ export class Room {
   }
 
   #discard(id) {
-    if (!this.#pipit.discard(id)) note("Too late to discard: the message may have been sent, for example by another window.");
+    if (!this.#pipit.discard(id)) note("Discarded. The message still arrives if this window or another has already sent it.");
     this.#removeWaiting(id);
   }
 
