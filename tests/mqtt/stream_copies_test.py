@@ -75,8 +75,16 @@ def case_the_stream_alone_decides_what_is_new():
 
 
 def case_a_rejected_republish_is_queued_until_its_ttl_ends():
+    check_the_expiry_of_a_republish(stored=1, max_msg_size=1000)  # rejects the padded messages
+
+
+def case_a_republish_that_is_stored_without_its_ttl_is_queued_until_the_ttl_ends():
+    check_the_expiry_of_a_republish(stored=3)
+
+
+def check_the_expiry_of_a_republish(stored, **config):
     with offline_sessions() as home, home.program() as program:
-        create(home, "a", max_msg_size=1000)  # rejects the padded messages
+        create(home, "a", **config)
         create(home, "orders", subjects=["orders"], allow_msg_ttl=True, duplicate_window=100_000_000,
                republish={"src": "orders", "dest": "cmd.a"})
 
@@ -87,7 +95,7 @@ def case_a_rejected_republish_is_queued_until_its_ttl_ends():
             order(ttl, (b"Nats-TTL", ttl), (b"Nats-Msg-Id", ttl), (b"Padding", b"x" * 1000))
         for _ in range(2):
             wait_until(lambda: order("once", (b"Nats-Msg-Id", b"once")))
-        wait_until(lambda: (home.stored("orders"), home.stored("a")) == (3, 1))
+        wait_until(lambda: (home.stored("orders"), home.stored("a")) == (3, stored))
         hour, _ = expect(home, ["1h", "once"])
         check(3000 < dict(hour.properties).get(MESSAGE_EXPIRY, 0) < 3600, hour)
 
