@@ -141,7 +141,7 @@ class Connection:
             answer = last[endpoint] = self.ask(endpoint, body)
             if error_code(answer) in (None, *accept):
                 break
-            check(answer["error"]["code"] >= 500 or self.node.lives[0].is_old_release, endpoint, answer)
+            check(answer["error"]["code"] >= 500, endpoint, answer)
         return answer
 
     def await_connected(self) -> None:

@@ -69,8 +69,7 @@ class Node:
         folder.mkdir()
         self.install(binary)
         self.configure(f'listen: "127.0.0.1:{self.port()}", http: "127.0.0.1:{self.port("http")}"')
-        # The previous release needs the names of clones.
-        self.configure(lambda: f"server_name: {name}" if self.has_name or self.lives[-1].is_old_release else "")
+        self.configure(lambda: f"server_name: {name}" if self.has_name else "")
 
     def port(self, name: str = "client") -> int:
         """Reserves a port on first use. Connections are refused while the server is down."""

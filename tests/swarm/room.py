@@ -103,8 +103,6 @@ class Room:
 
     def _check_reader(self, reader: Reader, owners: dict[int, Entry], stored: set[int]) -> None:
         expect = self._workload.expect
-        # Releases up to 0.5.0 hide gaps.
-        was_upgraded = any(node.lives[0].is_old_release for node in self._workload.world.nodes.values())
         expect(not reader.resets, "a reader of an intact stream does not start over", reader.subject)
         for before, after in pairwise([Delivery(0, False), *reader.deliveries]):
             evidence = reader.subject, before, after
@@ -116,7 +114,7 @@ class Room:
             expect(not missed & stored or self.limit == "age", "a reader skips no stored message", *evidence)
             if not before.sequence:
                 continue
-            expect(after.has_gap or not missed or was_upgraded, "each jump has a reported gap", *evidence)
+            expect(after.has_gap or not missed, "each jump has a reported gap", *evidence)
             expect(not after.has_gap or (between and self.limit != "none"),
                    "no gap is reported where nothing can be missing", *evidence)
             if after.has_gap and not self._is_counted:

@@ -52,8 +52,6 @@ class Edge(Leaf):
         super().__init__(world, name, hub)
         self.node.configure(f"domain: {name}", "jetstream")
         self.node.has_name = False
-        # The previous release needs the flag.
-        self.node.configure(lambda: f"js_ack_fc_v2: {self.node.lives[-1].is_old_release}".lower(), "feature_flags")
 
     def forward(self, subject: str) -> None:
         """Adds a subject to the outbox."""

@@ -47,7 +47,7 @@ class Backups(Workload):
                 continue
             if chunk.status[:3] not in (b"", b"204"):
                 was_too_slow = chunk.status.startswith(b"408")
-                self.expect(life.end or life.is_old_release or was_too_slow, "a backup completes", chunk.status)
+                self.expect(life.end or was_too_slow, "a backup completes", chunk.status)
                 return False
             if not chunk.data:
                 self.backups.append(backup)

@@ -35,10 +35,8 @@ class HostileVisitor(Workload):
 
     def run(self) -> None:
         while self.running(0.02):
-            # Earlier releases pass these bytes on.
-            if not any(node.lives[-1].is_old_release for node in (self.site.hub, self.web_server)):
-                self.visitor.attempt(self.name)
-                self.page.attempt(self.provider.subject_under(self.name).rpartition(".")[0])
+            self.visitor.attempt(self.name)
+            self.page.attempt(self.provider.subject_under(self.name).rpartition(".")[0])
 
     def read(self, reader: Connection) -> set[bytes]:
         payloads = set()

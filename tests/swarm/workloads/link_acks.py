@@ -20,9 +20,7 @@ class LinkAcks(Workload):
 
     def set_up(self) -> None:
         self.local, self.office = self.connect(self.edge.node), self.connect(self.edge.hub)
-        # Up to 0.7, a PUBACK covers the stream only with this key.
-        metadata = {"pipit.mqtt_ack": "true"} if self.edge.node.lives[0].is_old_release else {}
-        self.config = create_stream(self, self.local, discard="new", max_msgs=10 if self.fills else -1, metadata=metadata)
+        self.config = create_stream(self, self.local, discard="new", max_msgs=10 if self.fills else -1)
         origin = {"name": self.name, "external": {"api": f"$JS.{self.edge.node.name}.API"}}
         create_stream(self, self.office, self.copy, sources=[origin])
         self.sensor = MqttClient(self.port, "sensor")

@@ -35,10 +35,9 @@ class LinkCommands(Workload):
                       metadata={"pipit.mqtt_deliver": "true"}, **config, **LIMITS[self.limit])
 
     def send(self) -> None:
-        # The previous release lets limits delete commands uncounted. With the header of a QoS 2 device, each repeat is a defect.
-        if not (LIMITS[self.limit] and self.edge.node.lives[-1].is_old_release):
-            count = self.random.choice([1, 1, 1, 8])
-            self.ledger.store(*(self.ledger.add(f"{self.name}.door", {"Nmqtt-Pub": "2"}) for _ in range(count)))
+        # With the header of a QoS 2 device, each repeat is a defect.
+        count = self.random.choice([1, 1, 1, 8])
+        self.ledger.store(*(self.ledger.add(f"{self.name}.door", {"Nmqtt-Pub": "2"}) for _ in range(count)))
 
     def run(self) -> None:
         while self.running(0.05):

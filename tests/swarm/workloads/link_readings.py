@@ -1,14 +1,11 @@
 """A chain: a device publishes at an edge, whose outbox feeds a stream at the hub, and so an MQTT session there."""
 
-from tests.swarm.exemptions import Documented
 from tests.swarm.ledger import label_of
 from tests.swarm.mqtt_client import FULL_STORE_ORDER, MqttClient, MqttPort
 from tests.swarm.order import overtakers
 from tests.swarm.streams import create_stream, read_stream
 from tests.swarm.topology import Fleet
 from tests.swarm.workload import Workload
-
-UNNOTED = Documented("GUARANTEES_APPENDIX.md#lost-mqtt-messages", "0.5.0 records no copies for remote devices")
 
 
 class LinkReadings(Workload):
@@ -52,5 +49,4 @@ class LinkReadings(Workload):
                     unless=FULL_STORE_ORDER if self.edge.node.had_disk_fault else None)
         if self.session:
             self.session.wake()
-            self.session.await_labels(stored, "a session at the hub gets each stored reading",
-                                      UNNOTED if self.edge.hub.lives[0].is_old_release else None)
+            self.session.await_labels(stored, "a session at the hub gets each stored reading")

@@ -31,8 +31,6 @@ class LinkStops(Workload):
         """All messages are sent just before a stop."""
 
     def send_burst(self) -> None:
-        if self.leaf.lives[-1].is_old_release:
-            return  # its upgrade could drop the replies
         burst = [self.ledger.add(f"{self.name}.order") for _ in range(BURST)]
         for entry in burst:
             self.ledger.send(entry)

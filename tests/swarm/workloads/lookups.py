@@ -46,8 +46,7 @@ class Lookups(Workload):
 
     def ask(self) -> Call:
         endpoint = self.random.choice(self.requests)
-        judge = None if self.node.lives[-1].is_old_release else partial(self.judge, endpoint)
-        return self.client.call(f"{self.prefix}.{endpoint}", on_reply=judge)
+        return self.client.call(f"{self.prefix}.{endpoint}", on_reply=partial(self.judge, endpoint))
 
     def judge(self, endpoint: str, reply: Message) -> None:
         answer = json_of(reply)

@@ -45,8 +45,6 @@ class MqttCommands(Workload):
             config["sources"] = [{"name": self.origin, "subject_transforms": [route]}]
         elif self.detour.endswith("republish"):
             create_stream(self, client, self.origin, republish=route, allow_msg_ttl=True)
-        if self.node.lives[0].is_old_release:
-            self.limit = "none"  # the previous release counts no dropped copies
         create_stream(self, client, **config, **LIMITS[self.limit])
         self.door = MqttClient(self.port, "door")
         self.door.subscribe(f"{self.name}/commands/#", 1)
@@ -62,8 +60,7 @@ class MqttCommands(Workload):
 
     def run(self) -> None:
         while self.running(0.08):
-            # The previous release loses or replays these commands.
-            if self.random.randrange(100) < self.detour_percent and not self.node.lives[-1].is_old_release:
+            if self.random.randrange(100) < self.detour_percent:
                 self.indirect.append(entry := self.add_indirect())
             else:
                 self.direct.append(entry := self.ledger.add(self.target))

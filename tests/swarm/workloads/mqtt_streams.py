@@ -30,12 +30,8 @@ class MqttStreams(Workload):
         self.device.flush()
         self.client.call(f"{self.name}.last").wait()
         stored = [label_of(message.data) for message in read_stream(self.client, self.name).values()]
-        # Up to 0.7, a PUBACK does not cover the stream.
-        is_covered = not self.node.lives[0].is_old_release
         for publish in self.device.published:
             self.expect(stored.count(publish.label) <= publish.attempts, "a stream stores an attempt at most once", publish)
-            if not is_covered:
-                continue
             self.expect(self.qos < 2 or stored.count(publish.label) <= 1, "a stream stores QoS 2 once", publish,
                         unless=self.port.repeated_qos2())
             self.expect(publish.label in stored or not publish.is_confirmed, "a stream stores each confirmed message", publish)

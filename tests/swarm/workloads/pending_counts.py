@@ -65,7 +65,7 @@ class PendingCounts(Workload):
                 remaining = sum(sequence > delivery.sequence for sequence in staying)
                 lives = self.node.lives[first_life:]
                 may_repeat = expires and not all(life.is_orderly for life in lives)
-                if delivery.attempt == 1 and not lives[0].is_old_release:
+                if delivery.attempt == 1:
                     self.expect(delivery.pending == remaining, "a delivery's pending count is exact", delivery.reply,
                                 remaining, unless=REPEATED_EXPIRY if may_repeat else None)
             if not self.client.api(f"CONSUMER.INFO.{self.name}.reader")["num_pending"]:

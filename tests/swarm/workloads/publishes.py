@@ -41,5 +41,5 @@ class Publishes(Workload):
             state = stream_state(self.client, self.name)
             self.expect(state["last_seq"] == state["messages"], "a power cut leaves no gap in a synced stream", state)
         denied = [entry for entry in self.ledger.entries.values() for call in entry.calls
-                  if call.reply and call.reply.status == b"503" and call.life and not call.life.is_old_release]
+                  if call.reply and call.reply.status == b"503" and call.life]
         self.expect(not denied, "an existing stream is a responder", denied)
