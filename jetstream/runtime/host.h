@@ -49,6 +49,8 @@ struct HostMessage {
   bool is_republished = false;  // as in proto::Message
   // Set when MQTT's copy of a QoS 2 message is delivered: the bytes that the storage limits ignore. See mqtt::kIgnoredBytesMark.
   uint64_t ignored_bytes = 0;
+  // Set by a stream that stores a republished message: see expiry_of_republished().
+  int64_t republished_expires_ns = 0;
 
   size_t size() const { return subject.size() + reply.size() + headers.size() + payload.size(); }
 };

@@ -363,7 +363,7 @@ StoreResult<void> CopyNotes::write(Publish& publish, Place place) {
   put_varint(text, place.seq);
   put_signed(text, distance_ns(now_ns, publish.ts_ns));
   put_signed(text, distance_ns(now_ns, noted_ns));
-  put_signed(text, publish.expires_ns);
+  put_signed(text, publish.copies_expire_ns());
   put_text(text, published_subject);
   const auto subject = static_cast<char>(reason);
   const auto note = setup.store->append(notes, {.subject = {&subject, 1},

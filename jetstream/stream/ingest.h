@@ -43,7 +43,10 @@ struct Publish {
   std::string own_id;
   bool forgets_id = false;  // a copy whose id is not remembered
   int64_t ts_ns = 0;
-  int64_t expires_ns = 0;                             // as in store::NewMessage
+  int64_t expires_ns = 0;              // as in store::NewMessage
+  int64_t republished_expires_ns = 0;  // as in HostMessage
+  // When its copies for MQTT sessions expire, even if this stream does not allow a TTL.
+  int64_t copies_expire_ns() const { return expires_ns != 0 ? expires_ns : republished_expires_ns; }
   std::string own_subject, own_headers, own_payload;  // where they had to be changed
   std::optional<CounterState> counter;                // what it brings about
   std::string extra;                                  // of the ack's JSON, from a comma on

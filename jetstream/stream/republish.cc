@@ -2,8 +2,12 @@
 
 #include "jetstream/config/consumer_config_check.h"
 #include "jetstream/formats/copy_headers.h"
+#include "jetstream/formats/message_ttl.h"
+#include "jetstream/formats/publish_headers.h"
 #include "jetstream/stream/ingest.h"
 #include "protocol/header_edit.h"
+#include "protocol/headers.h"
+#include "protocol/rfc3339.h"
 #include "protocol/subject_bytes.h"
 
 namespace pipit::js {
@@ -37,6 +41,15 @@ std::string accepted_headers(const StreamConfig& config, std::string_view header
   if (!config.allow_rollup || config.deny_purge) proto::remove_header(block, "Nats-Rollup");
   if (!config.allow_msg_ttl) proto::remove_header(block, "Nats-TTL");
   return block;
+}
+
+int64_t expiry_of_republished(std::string_view headers) {
+  const auto ttl_ns = parse_message_ttl(PublishHeaders(headers)[PublishHeader::ttl]);
+  if (ttl_ns.value_or(0) == 0) return 0;
+  std::string fault;
+  const auto stored =
+      proto::parse_rfc3339(proto::header_value(headers, "Nats-Time-Stamp").value_or(""), fault);
+  return stored && stored->seconds > 0 ? expires_at(stored->unix_ns(), *ttl_ns) : 0;
 }
 
 void Republisher::make_copy(const StreamSetup& setup, const Publish& publish,

@@ -26,6 +26,10 @@ std::string republish_headers(std::string_view stream, std::string_view subject,
 // instructions that it would refuse, because no publisher could react to a refusal.
 std::string accepted_headers(const StreamConfig& config, std::string_view headers);
 
+// When the Nats-TTL of a republished message ends, counted from the time at which the first stream has stored it. The value is as
+// in store::NewMessage.
+int64_t expiry_of_republished(std::string_view headers);
+
 // Each Stream has one, and uses it on its reactor.
 class Republisher {
  public:

@@ -138,6 +138,7 @@ bool Stream::receive(const HostMessage& message) {
     HostMessage accepted = message;
     accepted.headers = headers;
     accepted.is_republished = false;
+    accepted.republished_expires_ns = expiry_of_republished(message.headers);
     return receive(accepted);
   }
   if (!deferred_.empty()) [[unlikely]]
@@ -168,6 +169,7 @@ void Stream::take(const HostMessage& message, store::Patience patience) {
   publish.by_link = message.by_link;
   publish.report = message.report;
   publish.ignored_bytes = message.ignored_bytes;
+  publish.republished_expires_ns = message.republished_expires_ns;
   publish.ts_ns = age_.date_ns(*setup_);
   if (setup_->store->is_behind()) shard_.host()->hold_back();
   const Settings& settings = shard_.settings();
@@ -363,7 +365,7 @@ bool Stream::follow_up(Publish& publish, store::Receipt& receipt) {
     copy_notes_.confirm(publish, receipt.seq);
   if (publish.report != nullptr) [[unlikely]]
     publish.report->accept({setup_->name(), setup_->created_ns, receipt.seq, publish.ts_ns,
-                            publish.expires_ns,
+                            publish.copies_expire_ns(),
                             setup_->memory_store == nullptr ? receipt.ticket : 0});
   const bool is_rolled_up = publish.rollup == Publish::Rollup::none || roll_up(publish, receipt);
   // A dead letter is no marker, whatever headers its job had.

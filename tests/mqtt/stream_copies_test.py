@@ -82,6 +82,18 @@ def case_a_republish_that_is_stored_without_its_ttl_is_queued_until_the_ttl_ends
     check_the_expiry_of_a_republish(stored=3)
 
 
+def case_a_recovered_copy_of_a_republish_keeps_its_ttl():
+    with offline_sessions() as home:
+        create(home, "a")
+        create(home, "orders", subjects=["orders"], allow_msg_ttl=True, republish={"src": "orders", "dest": "cmd.a"})
+        with home.without_mqtt(), home.program() as program:
+            program.request("orders", "1h", header_block([(b"Nats-TTL", b"1h")]))
+            wait_until(lambda: home.stored("a") == 1)
+            send(program, "a", "synced")
+        hour, _ = expect(home, ["1h", "synced"])
+        check(3000 < dict(hour.properties).get(MESSAGE_EXPIRY, 0) <= 3600, hour)
+
+
 def check_the_expiry_of_a_republish(stored, **config):
     with offline_sessions() as home, home.program() as program:
         create(home, "a", **config)

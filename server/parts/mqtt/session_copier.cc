@@ -348,8 +348,7 @@ void SessionCopier::store(PendingCopies::Copy& ready) {
   }
   std::shared_ptr<StoredPublish> copy;
   if (ready.is_in_stream) {
-    // The stream may have rejected the message, or stored it without its Nats-TTL.
-    if (original.expires_ns == 0 && is_republished(message))
+    if (original.seq == 0 && is_republished(message))
       original.expires_ns = expiry_of_republished(message.headers());
     copy = make_stream_copy(message.subject, message.headers(), message.body(), original, 0,
                             std::move(ready.share), ready.qos);

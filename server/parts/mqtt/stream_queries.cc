@@ -7,7 +7,6 @@
 #include "protocol/headers.h"
 #include "protocol/jetstream/ack_subject.h"
 #include "protocol/jetstream/api_errors.h"
-#include "protocol/rfc3339.h"
 #include "protocol/short_hash.h"
 #include "server/broker/broker.h"
 #include "server/broker/reactor.h"
@@ -17,9 +16,8 @@
 #if PIPIT_JETSTREAM
 #include "jetstream/config/consumer_config_check.h"
 #include "jetstream/config/job_keys.h"
-#include "jetstream/formats/message_ttl.h"
-#include "jetstream/formats/publish_headers.h"
 #include "jetstream/jetstream.h"
+#include "jetstream/stream/republish.h"
 #include "jetstream/stream/storage_limits.h"
 #include "jetstream/stream/stream.h"
 #include "server/parts/jetstream/js_host.h"
@@ -279,11 +277,7 @@ void find_queued_time(const Broker& broker, const Account& account, uint64_t seq
 }
 
 int64_t expiry_of_republished(std::string_view headers) {
-  std::string fault;
-  const auto stored =
-      proto::parse_rfc3339(proto::header_value(headers, "Nats-Time-Stamp").value_or(""), fault);
-  const auto ttl_ns = js::parse_message_ttl(js::PublishHeaders(headers)[js::PublishHeader::ttl]);
-  return stored && stored->seconds > 0 && ttl_ns ? js::expires_at(stored->unix_ns(), *ttl_ns) : 0;
+  return js::expiry_of_republished(headers);
 }
 
 std::shared_ptr<js::PublishResults> publish_results_of(const Broker& broker,
