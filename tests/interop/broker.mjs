@@ -24,29 +24,29 @@ const isBinaryGenuine = /^nats-server/.test(String(spawnSync(binary, ["-v"]).std
 // reserves gigabytes and writes almost nothing would depend on the machine.
 export const withStoreLimit = (config) => config.replace("jetstream {", "jetstream { max_file_store: 100GB,");
 
-// Reserves `ports` as the local ports of connections. The kernel then gives them to no process that asks for any free port,
-// but a broker can still listen on them. Resolves with the function that releases them.
-async function reserve(ports) {
-  const far = createServer((socket) => socket.on("error", () => {}).resume()).listen(0, "127.0.0.2");
+// Reserves ports of the kernel's choice as the local ports of connections. The kernel then gives them to no process that asks
+// for any free port, but a broker can still listen on them. Resolves with the ports, and the function that releases them.
+async function reserve(count) {
+  const far = createServer((socket) => socket.on("error", () => {}).resume().unref()).listen(0, "127.0.0.2");
   await once(far, "listening");
-  const sockets = ports.map((localPort) =>
-    connect({ host: "127.0.0.2", port: far.address().port, localAddress: "127.0.0.1", localPort }));
-  await Promise.allSettled(sockets.map((socket) => once(socket, "connect")));
-  return () => {
+  const sockets = Array.from({ length: count }, () => connect({ host: "127.0.0.2", port: far.address().port, localAddress: "127.0.0.1" }));
+  await Promise.all(sockets.map((socket) => once(socket, "connect")));
+  for (const each of [far, ...sockets]) each.unref();
+  return [sockets.map(({ localPort }) => localPort), () => {
     for (const socket of sockets) socket.destroy();
     far.close();
-  };
+  }];
 }
 
 export class Broker {
   #directory = mkdtempSync(join(tmpdir(), "pipit-interop-"));
   #options;
-  #ports = { tcp: -1, websocket: -1, monitor: -1 };
+  #ports;
   #configuredPorts;  // those in the file of the running process
   #child;
   #exit;
   #log = "";
-  #release;  // of its ports, while it does not run
+  #release;  // of its ports, which stay reserved, so that no other process gets one during a restart
 
   // reactors: threads of a Pipit; compression: permessage-deflate; authorization: text of that block;
   // more: text beside the blocks; webMore: text in that for WebSockets; cookies: "user" and "pass" of a page log it in; tls, websocketTls:
@@ -58,6 +58,9 @@ export class Broker {
     const broker = new Broker();
     broker.#options =
       { reactors, compression, authorization, tls, websocketTls, cookies, http, https, jetstream, more, webMore, program, isGenuine };
+    const [[tcp, websocket, monitor], release] = await reserve(3);
+    broker.#ports = { tcp, websocket, monitor };
+    broker.#release = release;
     try {
       await broker.#launch();
     } catch (error) {
@@ -97,7 +100,6 @@ export class Broker {
   // Until restart().
   async stop() {
     await this.#terminate();
-    this.#release ??= await reserve(Object.values(this.#ports).filter((port) => port > 0));
   }
 
   // Every connection is cut; clients find the new process where the old one was.
@@ -121,7 +123,7 @@ export class Broker {
     try {
       await this.#terminate();
     } finally {
-      this.#release?.();
+      this.#release();
       rmSync(this.#directory, { recursive: true, force: true });
     }
   }
@@ -170,8 +172,6 @@ export class Broker {
       throw new Error(`${binary}: ${error.message}\n${this.#log}`);
     } finally {
       watcher.close();
-      this.#release?.();
-      this.#release = undefined;
     }
   }
 
