@@ -13,7 +13,7 @@ from tests.leaf.fleet import Fleet, add_copy, add_stream, await_payloads, copy_e
 from tests.leaf.joined import leaf_port
 from tests.support.jetstream_client import api, await_consumer, await_stream
 from tests.support.nats_client import NatsClient
-from tests.support.server_process import equal, tap, wait_until
+from tests.support.server_process import Skipped, equal, tap, wait_until
 
 KINDS, RETENTIONS = ("mirror", "source"), ("limits", "workqueue", "interest")
 SIZES = [10, 3000, 100, 70_000] * 5
@@ -126,5 +126,10 @@ def cases_of(hub):
     return [(f"{case.__name__.replace('_', ' ')}, {version}", functools.partial(run, case, hub, minor)) for case in cases]
 
 
+def without_hubs():
+    raise Skipped("HUB_SERVERS is not set")
+
+
 if __name__ == "__main__":
-    tap([case for hub in os.environ["HUB_SERVERS"].split(":") for case in cases_of(hub)], at_once=4)
+    hubs = os.environ.get("HUB_SERVERS")
+    tap([case for hub in hubs.split(":") for case in cases_of(hub)] if hubs else [("hub versions", without_hubs)], at_once=4)

@@ -322,7 +322,7 @@ def case_a_new_subscription_loses_none_of_many_equal_messages():
 
 def case_a_message_that_has_crossed_live_is_confirmed_after_its_commit():
     if "SYNC_GATE_SO" not in os.environ:
-        raise Skipped("needs $SYNC_GATE_SO")
+        raise Skipped("no library can be preloaded: SYNC_GATE_SO is not set")
     with (SlowDisk(os.environ["SYNC_GATE_SO"]) as hub_disk, SlowDisk(os.environ["SYNC_GATE_SO"]) as edge_disk,
           Fleet(env=hub_disk.env) as fleet):
         hub, edge = fleet.hub, fleet.add("van", "compression: off", env=edge_disk.env)

@@ -12,6 +12,7 @@ test_packages=("${build_packages[@]}" doctest-dev)
 check_packages=("${test_packages[@]}" "${clang_packages[@]}" git:git g++ libbenchmark-dev libnats-dev libzmq3-dev ccache:ccache
                 abigail-tools:abidiff cmake:cmake man-db:man chromium:chromium nodejs:node npm:npm
                 openssl:openssl curl:curl ca-certificates "libclang-rt-$clang_version-dev"
+                "llvm-$clang_version"  # the sanitizers' symbolizer, without which no suppression matches
                 python3-venv systemd adduser:adduser iproute2:ip
                 xfsprogs:mkfs.xfs btrfs-progs:mkfs.btrfs mosquitto-clients:mosquitto_pub python3-paho-mqtt
                 "libstdc++-$debian_gcc_version-dev-armhf-cross" libasio-dev libboost1.81-dev buildah:buildah
