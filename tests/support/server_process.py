@@ -194,6 +194,9 @@ class _Process(subprocess.Popen):
             self.allowed_statuses.add(-sig)
         self.was_asked_to_stop |= sig in (signal.SIGINT, signal.SIGTERM)
         super().send_signal(sig)
+        # The other threads of a process go on for a moment after this signal.
+        if sig == signal.SIGSTOP and self.returncode is None:
+            os.waitid(os.P_PID, self.pid, os.WSTOPPED | os.WEXITED | os.WNOWAIT)
 
 
 class ServerProcess:

@@ -33,6 +33,7 @@ from tests.support.slow_disk import SlowDisk
 
 PIPIT = str(Path(sys.argv[1]).resolve())
 COUNT, SIZE = 300, 20_000  # more than the kernel's buffers
+UNDROPPED = 40  # less than the megabyte that drop_oldest always keeps
 PAUSE_S = 0.002  # of a reader, for each message
 BASE = 'listen: "127.0.0.1:-1"\nhttp: "127.0.0.1:-1"\nlame_duck_grace_period: "10ms"\n'
 STORE = 'jetstream { store_dir: "@DIR@/js" }\n'
@@ -53,14 +54,14 @@ def body(number: int) -> bytes:
     return str(number).encode().ljust(SIZE)
 
 
-def burst(publisher: NatsClient) -> None:
-    for number in range(COUNT):
+def burst(publisher: NatsClient, count: int = COUNT) -> None:
+    for number in range(count):
         publisher.publish(b"report", body(number))
     publisher.flush()
 
 
-def read_all(take: Callable[[], bytes]) -> None:
-    for number in range(COUNT):
+def read_all(take: Callable[[], bytes], count: int = COUNT) -> None:
+    for number in range(count):
         equal(int(take()), number)
         time.sleep(PAUSE_S)
 
@@ -72,7 +73,7 @@ def expect_end(reader: NatsClient) -> None:
     reader.close()
 
 
-def subscriber(transport: str, more: str = "", how: int = signal.SIGTERM) -> None:
+def subscriber(transport: str, more: str = "", how: int = signal.SIGTERM, count: int = COUNT) -> None:
     secure = {"protocol": "nats", "listen": "127.0.0.1:-1", "tls": server_tls() | {"handshake_first": True}}
     with socket.socket() as reserved:
         reserved.setsockopt(socket.SOL_SOCKET, socket.SO_REUSEADDR, 1)
@@ -87,14 +88,14 @@ def subscriber(transport: str, more: str = "", how: int = signal.SIGTERM) -> Non
                 line = WebSocket(narrow(server.port("websocket clients"))) if transport == "ws" else narrow(server.port())
             reader = NatsClient(0, line)
             reader.subscribe(b"report")
-            burst(publisher)
+            burst(publisher, count)
             server.send(how)
 
             def take() -> bytes:
                 reader.publish(b"progress")
                 return bytes(reader.next().data)
 
-            read_all(take)
+            read_all(take, count)
             expect_end(reader)
             equal(server.end()[0], 0)
 
@@ -237,7 +238,7 @@ tap([
     ("a subscriber that also publishes", partial(subscriber, "tcp")),
     ("over TLS", partial(subscriber, "tls", STORE)),
     ("over WebSocket", partial(subscriber, "ws")),
-    ("one whose messages may be dropped", partial(subscriber, "tcp", "slow_consumer { report: drop_oldest }\n")),
+    ("one whose messages may be dropped", partial(subscriber, "tcp", "slow_consumer { report: drop_oldest }\n", count=UNDROPPED)),
     ("in lame duck mode", partial(subscriber, "tcp", STORE, signal.SIGUSR2)),
     ("server-sent events", events),
     ("a worker's acknowledgements count, and its other input does not", worker),
