@@ -84,13 +84,15 @@ bool ConsumerRenewal::prepare(const std::string& subject) {
   if (!ticket_) return true;
   const CommitOutcome outcome = world_.progress->commits().outcome(*ticket_, AckWhen::durable);
   if (outcome == CommitOutcome::pending) return false;
-  if (outcome != CommitOutcome::committed) name_.undo_draw();
+  is_inherited_ = outcome != CommitOutcome::committed;
+  if (is_inherited_) name_.undo_draw();
   ticket_.reset();
   return true;
 }
 
-void ConsumerRenewal::on_opened(bool is_durable, uint64_t start_seq) {
-  start_seq_ = start_seq;
+void ConsumerRenewal::on_opened(bool is_durable, uint64_t start_seq, uint64_t proven_end) {
+  start_seq_ = is_inherited_ ? proven_end : std::min(start_seq, proven_end);
+  lacks_retention_ = false;
   unanswered_.clear();
   due_ns_ = 0;
   if (name_.replaced().empty()) return;
@@ -99,6 +101,11 @@ void ConsumerRenewal::on_opened(bool is_durable, uint64_t start_seq) {
   wire_->listen({});
   (void)wire_->take_answer();
   reply_.clear();
+  defers_acks_ = undeleted_.empty();
+}
+
+void ConsumerRenewal::on_acknowledged(uint64_t first_seq) {
+  if (!name_.replaced().empty()) acknowledged_from_ = std::min(acknowledged_from_, first_seq);
 }
 
 uint64_t ConsumerRenewal::tend(int64_t now_ns) {
@@ -109,7 +116,7 @@ uint64_t ConsumerRenewal::tend(int64_t now_ns) {
   if (unanswered_.empty()) {
     ask(Question::replaced_info, now_ns);
   } else if (question_ == Question::retention) {
-    start_seq_ = 0;  // the link may lack the permission for this request
+    lacks_retention_ = true;  // the link may lack the permission for this request
     ask(Question::replaced_info, now_ns);
   } else {
     report_undeleted("no reply on " + std::exchange(unanswered_, {}) +
@@ -129,7 +136,7 @@ void ConsumerRenewal::ask(Question question, int64_t now_ns) {
                                 ? api::consumer_info(source_.name, consumer)
                                 : api::delete_consumer(source_.name, consumer));
   due_ns_ = now_ns + kRenewalPollNs;
-  wire_->ask(unanswered_, reply_, {}, {});
+  defers_acks_ = wire_->ask(unanswered_, reply_, {}, {}) && undeleted_.empty();
 }
 
 // Returns the result of tend().
@@ -140,7 +147,12 @@ uint64_t ConsumerRenewal::hear(const std::string& body, int64_t now_ns) {
     proto::JsonReader(body, false)
         .read(reply, proto::JsonShape<RenewalReply>{"ConsumerInfo", kRenewalFields});
   const bool is_gone = reply.is_deleted || (error && error->is(JsErr::consumer_not_found));
-  if (is_gone && question_ == Question::current_deletion) return unacknowledged_seq_;
+  if (is_gone && question_ == Question::current_deletion) {
+    is_inherited_ = false;
+    acknowledged_from_ = UINT64_MAX;
+    undeleted_.clear();
+    return repeat_from_;
+  }
   if (is_gone) {
     finish(true);
   } else if (question_ == Question::retention) {
@@ -151,7 +163,8 @@ uint64_t ConsumerRenewal::hear(const std::string& body, int64_t now_ns) {
     due_ns_ = now_ns + kRenewalPollNs;
     report_undeleted(error->description);
   } else if (!reply.deliver_subject.empty()) {
-    unacknowledged_seq_ = first_unacknowledged(reply, source_);
+    const uint64_t first = first_unacknowledged(reply, source_);
+    repeat_from_ = std::min(first < start_seq_ ? first : UINT64_MAX, acknowledged_from_);
     judge({reply.deliver_subject, reply.acknowledged}, reply.is_bound, now_ns);
   }
   return 0;
@@ -160,10 +173,10 @@ uint64_t ConsumerRenewal::hear(const std::string& body, int64_t now_ns) {
 // Decides on the replaced consumer by its info.
 void ConsumerRenewal::judge(const Activity& activity, bool is_bound, int64_t now_ns) {
   if (first_seen_ && *first_seen_ != activity) return finish(false);
-  if (!is_bound)
-    return ask(unacknowledged_seq_ < start_seq_ ? Question::retention : Question::replaced_deletion,
-               now_ns);
+  const bool may_repeat = repeat_from_ != UINT64_MAX && !lacks_retention_;
+  if (!is_bound) return ask(may_repeat ? Question::retention : Question::replaced_deletion, now_ns);
   first_seen_ = activity;
+  defers_acks_ = false;
   unanswered_.clear();
   undeleted_.clear();
   due_ns_ = now_ns + kRenewalPollNs;
@@ -175,11 +188,13 @@ void ConsumerRenewal::finish(bool is_gone) {
                         "JetStream stream '" + stream_.name() + "' leaves its former consumer " +
                             name_.replaced() + " of '" + source_.name + "' to another server");
   name_.forget_replaced(is_gone);
+  defers_acks_ = false;
   undeleted_.clear();
   wire_->listen({});
 }
 
 void ConsumerRenewal::report_undeleted(const std::string& cause) {
+  defers_acks_ = false;
   if (!std::exchange(undeleted_, name_.replaced()).empty()) return;
   world_.settings.log(Settings::Say::warning, "JetStream stream '" + stream_.name() +
                                                   "' cannot delete its former consumer " +

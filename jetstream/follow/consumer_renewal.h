@@ -5,16 +5,17 @@
 //
 // 1. Store both names, once the origin is reachable.
 // 2. RemoteOrigin creates the new consumer.
-// 3. Wait until the replaced one has no reader. A work queue would keep the copied messages that it has not acknowledged forever.
-//    So if the new consumer begins after those, delete it, and let RemoteOrigin create it again from the first of them.
-//    An interest stream needs no such step, and would lose the consumer's backlog.
+// 3. Wait until the replaced one has no reader. A work queue would keep the copied messages that it has not acknowledged forever,
+//    because nats-server deletes a job only on an acknowledgement that leaves no consumer waiting for it. So if the new consumer
+//    has passed such messages, delete it, and let RemoteOrigin create it again from the first of them. Its acknowledgements wait
+//    for the replies of steps 3 and 4. An interest stream needs no such step, and would lose the consumer's backlog.
 // 4. Delete the replaced one. No start draws another name until the origin has confirmed that.
 //
 // After a crash, the origin may take the old link for a reader until that link times out. So only a consumer that advances, or
 // that changes its reader, counts as another server's, and is never deleted.
 //
-// Step 4 also deletes the consumer of a source whose filter or transforms have changed. Step 3 needs equal filters, because
-// a wider one would acknowledge messages that were never copied.
+// Step 4 also deletes the consumer of a source whose filter or transforms have changed. Step 3 then repeats only the
+// deliveries of the new consumer, because a wider filter would acknowledge earlier messages that were never copied.
 //
 // One thread at a time: that of Followers.
 #pragma once
@@ -47,8 +48,12 @@ class ConsumerRenewal {
   // Call it before each request for the consumer. `subject` is that of such a request. False: the name is not stored yet.
   bool prepare(const std::string& subject);
   // The consumer of the current name is open. `is_durable`: false if the origin deletes unused consumers by itself.
-  // `start_seq` is its opt_start_seq, or 0 if nothing could prove that earlier messages were copied.
-  void on_opened(bool is_durable, uint64_t start_seq);
+  // `start_seq` is its opt_start_seq. The messages before `proven_end` can be recognised as copied; it is 0 if none can.
+  void on_opened(bool is_durable, uint64_t start_seq, uint64_t proven_end);
+  // True while the open consumer must not acknowledge. A request without a reply ends this after ten seconds.
+  bool defers_acks() const { return defers_acks_; }
+  // The open consumer has acknowledged its deliveries. `first_seq` is the sequence of its first one.
+  void on_acknowledged(uint64_t first_seq);
   // Call it regularly while that consumer is open. If step 3 has deleted it, this returns the sequence at which it has to
   // begin again; otherwise 0.
   [[nodiscard]] uint64_t tend(int64_t now_ns);
@@ -87,8 +92,12 @@ class ConsumerRenewal {
   std::optional<Activity> first_seen_;  // while the replaced consumer had a reader
   std::string undeleted_;
   Question question_ = Question::replaced_info;  // of the latest request
-  uint64_t start_seq_ = 0;  // as in on_opened(); 0 also if the origin does not report its retention
-  uint64_t unacknowledged_seq_ = 0;  // the first one of the replaced consumer
+  bool defers_acks_ = false;
+  bool lacks_retention_ = false;  // the origin has not answered that question
+  bool is_inherited_ = true;      // an earlier start may have acknowledged by the current consumer
+  uint64_t start_seq_ = 0;  // the open consumer will not deliver the proven copies before this one
+  uint64_t acknowledged_from_ = UINT64_MAX;  // by the current consumer, since this start
+  uint64_t repeat_from_ = UINT64_MAX;        // the sequence for step 3; UINT64_MAX: none
 };
 
 }  // namespace pipit::js

@@ -468,7 +468,8 @@ void RemoteOrigin::hear(const std::function<void(const Opened&)>& opened,
   replace_ = Replace::never;
   acknowledges_ = reply.config->acks != "none";
   name_.verify(!continues_);  // applies if the origin has not reported the consumer's owner
-  renewal_.on_opened(!reply.config->durable.empty(), begun_at_.has_time() ? consumer_start_ : 0);
+  renewal_.on_opened(!reply.config->durable.empty(), consumer_start_,
+                     begun_at_.has_time() ? last_ + 1 : 0);
   list_leftovers();
   consumer_ns_ = source_.consumer && reply.created ? reply.created->unix_ns() : 0;
   // Without a stored record, assume that a consumer older than the last message delivered it. INT64_MAX is a placeholder.
@@ -562,6 +563,7 @@ void RemoteOrigin::read(std::vector<store::StoredMessage>& out, size_t messages,
     if (is_passed && source_.consumer && consumed_ == 0 && pending_ == 0)
       return reopen("its consumer may have been replaced");
     if (!examine(arrival->message, is_passed)) return;
+    if (consumed_ == 0) first_consumed_seq_ = arrival->message.seq;
     consumed_ = arrival->consumer_seq;
     consumed_seq_ = arrival->message.seq;
     pending_ = arrival->pending;
@@ -584,7 +586,8 @@ void RemoteOrigin::stored() {
   if (!acks_.empty() && wire_->is_heard(acks_.front()))
     for (const std::string& ack : std::exchange(acks_, {})) wire_->send(ack, {});
   if (std::ssize(acks_) > kMostUnacknowledged) acks_.resize(kMostUnacknowledged);
-  if (asks_.empty()) return;
+  if (asks_.empty() || renewal_.defers_acks()) return;
+  if (consumed_ > 0) renewal_.on_acknowledged(first_consumed_seq_);
   std::string headers;
   proto::append_header(headers, "Nats-Last-Consumer", std::to_string(consumed_));
   // last_ would also acknowledge redelivered messages that are still in flight.

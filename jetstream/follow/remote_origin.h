@@ -177,6 +177,7 @@ class RemoteOrigin {
   uint64_t last_ = 0;  // the origin's sequence of the last message read
   // The last delivery of the open consumer, by its own count and by the origin's.
   uint64_t consumed_ = 0, consumed_seq_ = 0;
+  uint64_t first_consumed_seq_ = 0;  // the origin's sequence of its first delivery
   uint64_t pending_ = 0, caught_up_seq_ = 0;
   std::vector<std::string> asks_;  // reply subjects of flow control requests
   std::vector<std::string> acks_;  // work queue only: ack subjects of the messages read

@@ -5,6 +5,7 @@
 """
 
 import contextlib
+import itertools
 
 from tests.leaf.equal_names_test import await_consumers, leftovers
 from tests.leaf.fleet import FROM_HUB, Fleet, add_copy, add_stream, await_payloads, store_random
@@ -171,6 +172,29 @@ def test_a_stale_reader_delays_the_deletion():
             await_consumer(fleet.office, "PRICES", name, push_bound=True)
         await_gone(fleet, [name])
         await_stream(fleet.office, "PRICES", messages=0)
+
+
+def test_a_work_queue_loses_the_jobs_that_were_copied_beside_the_former_consumer():
+    """nats-server keeps a job that another consumer has not acknowledged, even after the deletion of that consumer."""
+    for hub, restarts in itertools.product(beside_genuine(PIPIT, 14), (False, True)):
+        with Fleet(hub) as fleet:
+            add_stream(fleet.office, "PRICES", subjects=["prices"], retention="workqueue")
+            edge = fleet.add("a", edit=without_domain)
+            add_stream(edge.client, "COPY", sources=[FROM_HUB])
+            (name,) = await_consumers(edge, 1)
+            with NatsClient(fleet.hubs[0].port()) as stale:
+                stale.subscribe(await_consumer(fleet.office, "PRICES", name)["config"]["deliver_subject"])
+                restart(edge)
+                wait_until(lambda edge=edge: edge.line.count(b'"push_bound":true'))
+                prices = store_random(fleet.office, "prices", [10] * 3)
+                (current,) = await_consumers(edge, 2) - {name}
+                await_consumer(fleet.office, "PRICES", current, num_pending=0, num_ack_pending=0)
+                if restarts:
+                    edge.kill()
+            if restarts:
+                edge.start()
+            await_stream(fleet.office, "PRICES", messages=0, consumer_count=1)
+            await_payloads(edge.client, "COPY", prices + store_random(fleet.office, "prices", [10]))
 
 
 def test_the_clone_of_a_running_edge_leaves_its_consumer():
