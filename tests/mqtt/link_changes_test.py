@@ -5,6 +5,7 @@ link_changes_test.py PIPIT [CASE]     $SYNC_GATE_SO: the library of slow_disk.py
 """
 
 import contextlib
+import itertools
 import json
 import os
 import signal
@@ -12,7 +13,7 @@ import sys
 import threading
 
 from tests.leaf.joined import leaf_port
-from tests.mqtt.device import Message
+from tests.mqtt.device import PUBCOMP, PUBREC, PUBREL, Message, packet
 from tests.mqtt.home import MEMORY, STORE, Home, payloads, run_cases
 from tests.mqtt.link_queues_test import (
     Fleet,
@@ -349,6 +350,35 @@ def case_a_message_that_has_crossed_live_is_confirmed_after_its_commit():
         sensor.publish("new/a", "end", qos=1)
         equal(until_the_end(office), ["second"])
         await_empty(edge)
+
+
+def case_qos_2_is_not_repeated_if_the_link_ends_while_its_queue_changes():
+    if "SYNC_GATE_SO" not in os.environ:
+        raise Skipped("no library can be preloaded: SYNC_GATE_SO is not set")
+    for crashes, is_relayed in itertools.product((False, True), repeat=2):
+        with SlowDisk(os.environ["SYNC_GATE_SO"]) as disk, Fleet() as fleet:
+            edge = fleet.add("van", env=disk.env)
+            target = fleet.add("shop") if is_relayed else fleet.hub
+            office, sensor = target.keeper("office"), edge.device("sensor")
+            office.subscribe("old/+", qos=2)
+            await_queue(edge, "old.*")
+            sensor.publish("old/a", "first", qos=2)
+            office.take(1)
+            await_empty(fleet.hub, edge)
+            with disk.holding():
+                office.subscribe("new/+", qos=2)
+                await_link_interest(edge, "new.*")
+                await_queue(edge, "new.*")
+                sensor.publish("new/a", "pulse", qos=2, wait=False)
+                sensor.send(packet(PUBREL << 4 | 2, sensor.expect(PUBREC)))
+                equal(payloads(office.take(1)), [b"pulse"])
+                fleet.cut(edge)
+            sensor.expect(PUBCOMP)
+            if crashes:
+                edge.restart()
+            send(edge, "new/a", ["pulse", "end"])
+            edge.line.heal()
+            equal(until_the_end(office), ["pulse"])
 
 
 def case_an_edge_with_two_users_of_one_account_gets_nothing_back():

@@ -18,6 +18,6 @@ if has_part['jetstream']
   mqtt_cold += files('sessions/queue_sizes.cc')
 endif
 mqtt_cold += files('dropped_publishes.cc', 'imported_copies.cc', 'orphaned_shares.cc', 'sessions/claimant.cc')
-mqtt_cold += files('peers/filter_announcer.cc', 'peers/live_marks.cc', 'peers/peer_filters.cc', 'peers/peer_queues.cc',
-  'peers/peers.cc', 'peers/queue_frames.cc', 'peers/queue_reader.cc', 'peers/queue_receiver.cc', 'peers/queue_sender.cc',
+mqtt_cold += files('peers/filter_announcer.cc', 'peers/live_ids.cc', 'peers/live_marks.cc', 'peers/peer_filters.cc',
+  'peers/peer_queues.cc', 'peers/peers.cc', 'peers/queue_frames.cc', 'peers/queue_reader.cc', 'peers/queue_receiver.cc', 'peers/queue_sender.cc',
   'peers/queue_transfer.cc', 'peers/wanted_filters.cc')

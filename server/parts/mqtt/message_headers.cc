@@ -15,6 +15,7 @@
 #include "protocol/subject.h"
 #include "server/broker/mqtt_subjects.h"
 #include "server/buffers/content_hash.h"
+#include "server/crypto/identity.h"
 #include "transport/loop.h"
 
 namespace pipit::mqtt {
@@ -31,7 +32,7 @@ constexpr std::string_view kPub = kMqttQosHeader, kContentType = "Content-Type",
                            kRetain = "Nmqtt-Retain", kMissed = "Nmqtt-Missed",
                            kResponse = "Nmqtt-Response", kOwnPrefix = "Nmqtt-",
                            kKeptPrefix = "Nmqtt-Kept-", kSender = "Nmqtt-From",
-                           kGroup = "Nmqtt-Group", kExactType = "Nmqtt-Type";
+                           kGroup = "Nmqtt-Group", kExactType = "Nmqtt-Type", kId = "Nmqtt-Id";
 // As headers, these would let a device make the server publish to any subject, including system
 // subjects.
 constexpr std::string_view kTracePrefix = "Nats-Trace-";
@@ -204,6 +205,18 @@ void mark_retained(std::string& headers) { proto::append_header(headers, kRetain
 
 bool is_marked_retained(std::string_view headers) {
   return !is_plain(headers) && proto::header_value(headers, kRetain).has_value();
+}
+
+void mark_id(std::string& headers, size_t max_bytes) {
+  constexpr size_t kLetters = 12,
+                   kLineBytes = kId.size() + kLetters + std::string_view(": \r\n").size();
+  if (headers.size() + kLineBytes <= max_bytes)
+    proto::append_header(headers, kId, make_unique_id().substr(0, kLetters));
+}
+
+std::string_view id_in(std::string_view headers) {
+  return is_plain(headers) ? std::string_view()
+                           : proto::header_value(headers, kId).value_or(std::string_view());
 }
 
 void mark_expiry(std::string& headers, int64_t at_ms) {

@@ -2,6 +2,7 @@
 //
 //   Nmqtt-Pub: 1              the QoS of the publisher, on every message of an MQTT client
 //   Nmqtt-Retain: 1           it was published with RETAIN
+//   Nmqtt-Id: 7hT0qLx2VbN4    tells a message with QoS 2 from equal ones, if its server may have links (peers/live_ids.h)
 //   Content-Type: text/json   the content type
 //   Nmqtt-Type: a/b%20        precedes that line with %XX, if the content type has spaces at an end, which a header loses
 //   Nmqtt-Correlation: aGk=   correlation data, as base64
@@ -38,6 +39,10 @@ int64_t unix_time_ms();
 std::string headers_of(uint8_t qos, const proto::mqtt::Properties& properties, int64_t now_ms);
 // Marks the headers of a message that was published with RETAIN.
 void mark_retained(std::string& headers);
+// Adds a random id, unless the headers would then exceed `max_bytes`.
+void mark_id(std::string& headers, size_t max_bytes);
+// Returns an empty string if the headers have no id.
+std::string_view id_in(std::string_view headers);
 // Does nothing if `reply` is empty.
 void mark_response(std::string& headers, std::string_view reply);
 // Sets the expiry of a message that has none yet. `at_ms` is Unix time.

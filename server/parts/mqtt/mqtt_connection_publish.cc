@@ -115,10 +115,14 @@ void MqttConnection::publish_packet(const PublishPacket& packet) {
   const std::string subject = proto::mqtt::subject_of_topic(packet.topic);
   std::string made;
   std::string_view headers = plain_headers(packet.qos);
-  if ((packet.properties.seen | sender_rules_.any) != 0 || packet.retain) {
+  const bool needs_id = packet.qos == 2 && may_have_links(reactor_.settings().options);
+  if ((packet.properties.seen | sender_rules_.any) != 0 || packet.retain || needs_id) {
     made = headers_of(packet.qos, packet.properties, unix_time_ms());
     mark_response(made, reply);
     if (packet.retain) mark_retained(made);
+    // The id must not make the message too large for a link.
+    if (needs_id)
+      mark_id(made, max_payload_ < 0 ? SIZE_MAX : to_size(max_payload_) - packet.payload.size());
     if ((sender_rules_.any | account_->inspects_headers()) != 0)
       if (std::optional<std::string> named = sender().rewrite_headers(made))
         made = std::move(*named);

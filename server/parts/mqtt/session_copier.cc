@@ -99,7 +99,8 @@ SessionCopier::SessionCopier(Reactor& reactor, uint32_t slot, uint64_t cid, Mqtt
       seats_(seats),
       closed_(std::move(closed)),
       heard_since_(reactor.next_generation()),
-      copying_bytes_(broker_.memory, MemoryKind::mqtt, 1024) {
+      copying_bytes_(broker_.memory, MemoryKind::mqtt, 1024),
+      live_ids_(broker_.memory) {
   wants_.headers = wants_.echo = true;
   pauses().never_stall();
   enter(realm.account().name);
@@ -268,6 +269,9 @@ Delivered SessionCopier::deliver(const router::SubRef& ref, const proto::Message
   if (has_own_qos && !by_device && !is_for_seat)
     copy.via = Via::of_link(realm_.senders().find(reactor_.index(), plain_headers(1), origin_cid),
                             origin_cid);
+  // While the sessions are in memory, stored ones may still need the peer's queued copy.
+  if (copy.via && !by_import && realm_.queues().is_kept())
+    live_ids_.add(LiveIds::key_of(copy.via->sender, message));
   // A stream import lends the new subject only for this delivery. The mark tells equal client ids of two accounts apart.
   if (ref.import != 0) {
     std::string headers(message.headers());
@@ -341,7 +345,9 @@ void SessionCopier::store(PendingCopies::Copy& ready) {
     copying_bytes_.remove(bytes);
     return copies_.end(ready.write);
   }
+  LiveIds::Key live_id;
   if (ready.via) {
+    live_id = LiveIds::key_of(ready.via->sender, message);
     std::string headers(message.headers());
     ready.via->mark(headers);
     ready.held = own_copy(message.subject, message.reply, headers, message.body());
@@ -368,8 +374,9 @@ void SessionCopier::store(PendingCopies::Copy& ready) {
   storing_bytes_ += bytes;
   if (original.ticket == 0) unnoted_[ready.write] = {copy, original.stream};
   copy->done = [this, home = &reactor_, self = origin(), number = ready.write, bytes, is_revoked,
-                original](const Result<void>& result) {
+                original, live_id](const Result<void>& result) {
     if (home->find(self) == nullptr) return;
+    if (!result.ok()) live_ids_.remove(live_id);
     end_copy(number, bytes);
     if (result.ok() || closing_ || (is_revoked && is_revoked()) ||
         original.has_expired(net::Loop::unix_ns()))

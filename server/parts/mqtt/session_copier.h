@@ -28,6 +28,7 @@
 #include "server/buffers/memory/ledger.h"
 #include "server/parts/mqtt/noted_copies.h"
 #include "server/parts/mqtt/open_writes.h"
+#include "server/parts/mqtt/peers/live_ids.h"
 #include "server/parts/mqtt/pending_copies.h"
 #include "server/parts/mqtt/sessions/session.h"
 #include "server/parts/mqtt/shared_subscriptions.h"
@@ -64,6 +65,8 @@ class SessionCopier final : public InternalEndpoint {
   // has received so far are stored or have failed.
   void after_copies(const std::function<void()>& then);
   NotedCopies& noted() { return noted_; }
+  // [the reactor] It includes the copies that are not stored yet.
+  const LiveIds& live_ids() const { return live_ids_; }
   // [the reactor] One entry for each copy of a message that was noted at this Unix time, as in PendingCopies::Copy::share.
   std::vector<Share> targets(std::string_view subject, int64_t noted_ns);
 
@@ -115,6 +118,7 @@ class SessionCopier final : public InternalEndpoint {
   // While the store is full, copies wait in memory for another attempt. Beyond 16 MiB, or without room, they get only one.
   uint64_t storing_bytes_ = 0;
   MemoryCharge copying_bytes_;  // these bytes, and those of `pending_`
+  LiveIds live_ids_;
   // The copies in progress that no start can complete, by their numbers in `copies_`.
   struct Unnoted {
     std::weak_ptr<const StoredPublish> copy;

@@ -4,7 +4,6 @@
 #include <utility>
 
 #include "pipit_config.h"
-#include "protocol/headers.h"
 #include "protocol/jetstream/ack_subject.h"
 #include "protocol/jetstream/api_errors.h"
 #include "protocol/short_hash.h"

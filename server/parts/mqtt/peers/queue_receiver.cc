@@ -55,12 +55,14 @@ void QueueReceiver::take(const PeerFrame& frame) {
     waiting_.emplace_back();
   Batch& batch = waiting_.back();
   ++batch.frames;
+  const SessionCopier* const copier = link_->realm.upkeep().copier();
   for (const PeerFrame::Carried& carried : frame.messages) {
     const auto [seq, ts_ns, left_ms] = numbers_in(carried.note);
     const QueuePosition before = std::exchange(batch.last, QueuePosition{seq, ts_ns});
     const proto::Message& message = carried.held.message;
     if (carried.is_refused || message.subject.starts_with(kMqttSubjects) ||
-        qos_in(message.headers()).value_or(0) == 0)
+        qos_in(message.headers()).value_or(0) == 0 ||
+        (copier != nullptr && copier->live_ids().contains(LiveIds::key_of(via_.sender, message))))
       continue;
     Arrived& arrived = batch.messages.emplace_back(copy_of(message, batch.last, left_ms));
     arrived.before = before;
