@@ -105,7 +105,12 @@ void ConsumerRenewal::on_opened(bool is_durable, uint64_t start_seq, uint64_t pr
 }
 
 void ConsumerRenewal::on_acknowledged(uint64_t first_seq) {
-  if (!name_.replaced().empty()) acknowledged_from_ = std::min(acknowledged_from_, first_seq);
+  if (!name_.replaced().empty() && !has_repeated_)
+    acknowledged_from_ = std::min(acknowledged_from_, first_seq);
+}
+
+void ConsumerRenewal::on_backlog(int64_t now_ns) {
+  if (defers_acks_ && !unanswered_.empty()) due_ns_ = now_ns + kRenewalPollNs;
 }
 
 uint64_t ConsumerRenewal::tend(int64_t now_ns) {
@@ -149,6 +154,7 @@ uint64_t ConsumerRenewal::hear(const std::string& body, int64_t now_ns) {
   const bool is_gone = reply.is_deleted || (error && error->is(JsErr::consumer_not_found));
   if (is_gone && question_ == Question::current_deletion) {
     is_inherited_ = false;
+    has_repeated_ = true;
     acknowledged_from_ = UINT64_MAX;
     undeleted_.clear();
     return repeat_from_;

@@ -160,7 +160,7 @@ bool RemoteOrigin::is_lost() {
     if (!possible_leftovers_.empty()) look_for_leftover(now);
     if (const uint64_t seq = renewal_.tend(now); seq != 0) {
       reopen("its former consumer has not acknowledged all copied messages");
-      unacknowledged_seq_ = seq;
+      unacknowledged_seq_ = std::min(seq, last_ + 1);  // the origin may have another history by now
       return true;
     }
     check_origin(now);
@@ -567,6 +567,7 @@ void RemoteOrigin::read(std::vector<store::StoredMessage>& out, size_t messages,
     consumed_ = arrival->consumer_seq;
     consumed_seq_ = arrival->message.seq;
     pending_ = arrival->pending;
+    if (pending_ > 0) renewal_.on_backlog(now);
     if (!arrival->reply.empty()) acks_.push_back(std::move(arrival->reply));
     if (is_passed) continue;
     on_progress(false);
