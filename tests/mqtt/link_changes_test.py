@@ -381,6 +381,16 @@ def case_qos_2_is_not_repeated_if_the_link_ends_while_its_queue_changes():
             equal(until_the_end(office), ["pulse"])
 
 
+def case_the_id_of_qos_2_does_not_make_a_message_too_large_for_the_peer():
+    with Fleet("max_payload: 1000") as fleet:
+        hub, edge = fleet.hub, fleet.add("van")
+        subscribe(hub, "office", "up/+")
+        await_queue(edge, "up.*")
+        largest = "x" * (1000 - len(b"NATS/1.0\r\nNmqtt-Pub: 2\r\n\r\n"))
+        send(edge, "up/a", [largest, "end"])
+        equal(until_the_end(hub.keeper("office")), [largest])
+
+
 def case_an_edge_with_two_users_of_one_account_gets_nothing_back():
     users = "authorization { users: [ { user: one, password: x }, { user: two, password: x } ] }"
     with Fleet(users) as fleet:

@@ -175,7 +175,7 @@ def case_a_stream_with_no_ack_holds_back_nobody() -> None:
 
 def case_the_id_of_a_message_with_qos_2_does_not_count_against_max_msg_size() -> None:
     limit = len(b"NATS/1.0\r\nNmqtt-Pub: 2\r\n\r\n21.5")
-    with Home() as home, home.program() as program:
+    with Home(top="leafnodes { listen: 127.0.0.1:-1 }") as home, home.program() as program:
         home.api("STREAM.CREATE.T", settings("true", max_msg_size=limit))
         home.api("STREAM.CREATE.M", {"name": "M", "mirror": {"name": "T"}, "max_msg_size": limit})
         sensor = home.keeper("sensor")

@@ -10,6 +10,7 @@
 #include "protocol/base64.h"
 #include "protocol/header_edit.h"
 #include "protocol/headers.h"
+#include "protocol/mqtt/message_id.h"
 #include "protocol/mqtt/topics.h"
 #include "protocol/sender_headers.h"
 #include "protocol/subject.h"
@@ -21,6 +22,7 @@
 namespace pipit::mqtt {
 namespace {
 
+using proto::mqtt::kIdHeader;
 using proto::mqtt::Property;
 
 constexpr std::array<std::string_view, 3> kPlain = {"NATS/1.0\r\nNmqtt-Pub: 0\r\n\r\n",
@@ -32,7 +34,7 @@ constexpr std::string_view kPub = kMqttQosHeader, kContentType = "Content-Type",
                            kRetain = "Nmqtt-Retain", kMissed = "Nmqtt-Missed",
                            kResponse = "Nmqtt-Response", kOwnPrefix = "Nmqtt-",
                            kKeptPrefix = "Nmqtt-Kept-", kSender = "Nmqtt-From",
-                           kGroup = "Nmqtt-Group", kExactType = "Nmqtt-Type", kId = "Nmqtt-Id";
+                           kGroup = "Nmqtt-Group", kExactType = "Nmqtt-Type";
 // As headers, these would let a device make the server publish to any subject, including system
 // subjects.
 constexpr std::string_view kTracePrefix = "Nats-Trace-";
@@ -208,15 +210,13 @@ bool is_marked_retained(std::string_view headers) {
 }
 
 void mark_id(std::string& headers, size_t max_bytes) {
-  constexpr size_t kLetters = 12,
-                   kLineBytes = kId.size() + kLetters + std::string_view(": \r\n").size();
-  if (headers.size() + kLineBytes <= max_bytes)
-    proto::append_header(headers, kId, make_unique_id().substr(0, kLetters));
+  if (headers.size() + proto::mqtt::kIdLineBytes <= max_bytes)
+    proto::append_header(headers, kIdHeader, make_unique_id().substr(0, proto::mqtt::kIdLetters));
 }
 
 std::string_view id_in(std::string_view headers) {
   return is_plain(headers) ? std::string_view()
-                           : proto::header_value(headers, kId).value_or(std::string_view());
+                           : proto::header_value(headers, kIdHeader).value_or(std::string_view());
 }
 
 void mark_expiry(std::string& headers, int64_t at_ms) {

@@ -376,7 +376,7 @@ void SessionCopier::store(PendingCopies::Copy& ready) {
   copy->done = [this, home = &reactor_, self = origin(), number = ready.write, bytes, is_revoked,
                 original, live_id](const Result<void>& result) {
     if (home->find(self) == nullptr) return;
-    if (!result.ok()) live_ids_.remove(live_id);
+    if (result.ok()) live_ids_.set_stored(live_id);
     end_copy(number, bytes);
     if (result.ok() || closing_ || (is_revoked && is_revoked()) ||
         original.has_expired(net::Loop::unix_ns()))

@@ -65,7 +65,7 @@ class SessionCopier final : public InternalEndpoint {
   // has received so far are stored or have failed.
   void after_copies(const std::function<void()>& then);
   NotedCopies& noted() { return noted_; }
-  // [the reactor] It includes the copies that are not stored yet.
+  // [the reactor]
   const LiveIds& live_ids() const { return live_ids_; }
   // [the reactor] One entry for each copy of a message that was noted at this Unix time, as in PendingCopies::Copy::share.
   std::vector<Share> targets(std::string_view subject, int64_t noted_ns);

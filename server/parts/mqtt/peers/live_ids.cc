@@ -16,17 +16,17 @@ LiveIds::Key LiveIds::key_of(Sender peer, const proto::Message& message) {
 
 void LiveIds::add(Key key) {
   constexpr size_t kMaxKeys = 16'384, kBytesOfKey = 48;
-  if (!key || !keys_.insert(*key).second) return;
+  if (!key || !is_stored_.emplace(*key, false).second) return;
   by_age_.push_back(*key);
   if (by_age_.size() > kMaxKeys) {
-    keys_.erase(by_age_.front());
+    is_stored_.erase(by_age_.front());
     by_age_.pop_front();
   }
   charge_.set(by_age_.size() * kBytesOfKey);
 }
 
-void LiveIds::remove(Key key) {
-  if (key) keys_.erase(*key);
+void LiveIds::set_stored(Key key) {
+  if (has_arrived(key)) is_stored_.at(*key) = true;
 }
 
 }  // namespace pipit::mqtt

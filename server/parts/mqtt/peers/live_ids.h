@@ -8,7 +8,7 @@
 #include <cstdint>
 #include <deque>
 #include <optional>
-#include <unordered_set>
+#include <unordered_map>
 
 #include "protocol/message.h"
 #include "server/buffers/budget/memory_owner.h"
@@ -26,15 +26,16 @@ class LiveIds {
   // `peer` is the sender of the link. The key includes the content, because a client can reuse the headers of a message.
   static Key key_of(Sender peer, const proto::Message& message);
 
-  // At the limit, it forgets the oldest key.
+  // A live copy has arrived. At the limit, this forgets the oldest key.
   void add(Key key);
-  // The live copy could not be stored.
-  void remove(Key key);
-  bool contains(Key key) const { return key && keys_.contains(*key); }
+  // Does nothing unless the key has been added.
+  void set_stored(Key key);
+  bool has_arrived(Key key) const { return key && is_stored_.contains(*key); }
+  bool is_stored(Key key) const { return has_arrived(key) && is_stored_.at(*key); }
 
  private:
-  std::unordered_set<uint64_t> keys_;
-  std::deque<uint64_t> by_age_;  // it may also hold removed keys
+  std::unordered_map<uint64_t, bool> is_stored_;
+  std::deque<uint64_t> by_age_;
   MemoryCharge charge_;
 };
 

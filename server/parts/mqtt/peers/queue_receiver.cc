@@ -55,14 +55,12 @@ void QueueReceiver::take(const PeerFrame& frame) {
     waiting_.emplace_back();
   Batch& batch = waiting_.back();
   ++batch.frames;
-  const SessionCopier* const copier = link_->realm.upkeep().copier();
   for (const PeerFrame::Carried& carried : frame.messages) {
     const auto [seq, ts_ns, left_ms] = numbers_in(carried.note);
     const QueuePosition before = std::exchange(batch.last, QueuePosition{seq, ts_ns});
     const proto::Message& message = carried.held.message;
     if (carried.is_refused || message.subject.starts_with(kMqttSubjects) ||
-        qos_in(message.headers()).value_or(0) == 0 ||
-        (copier != nullptr && copier->live_ids().contains(LiveIds::key_of(via_.sender, message))))
+        qos_in(message.headers()).value_or(0) == 0)
       continue;
     Arrived& arrived = batch.messages.emplace_back(copy_of(message, batch.last, left_ms));
     arrived.before = before;
@@ -87,6 +85,7 @@ QueueReceiver::Arrived QueueReceiver::copy_of(const proto::Message& message, Que
   const bool is_named = !link_->channel->info().server.empty();
   arrived.id = "link-" + (is_named ? text_of_sender(via_.sender) : std::string()) + "-" +
                std::to_string(position.seq) + "-" + std::to_string(position.ts_ns);
+  arrived.live_id = LiveIds::key_of(via_.sender, message);
   arrived.is_in_doubt = position.seq <= doubt_through_;
   return arrived;
 }
@@ -115,7 +114,25 @@ void QueueReceiver::advance() {
   if (state == PeerQueues::State::unused) current_->messages.clear();
   const std::string key = position_key();
   for (Arrived& each : current_->messages) each.is_done = queues.has_beyond(key, each.position);
-  skip_stored();
+  skip_live();
+}
+
+// A live copy replaces the queued one only if its write succeeds.
+void QueueReceiver::skip_live() {
+  SessionCopier* const copier = link_->realm.upkeep().copier();
+  const auto has_arrived = [copier](const Arrived& each) {
+    return copier->live_ids().has_arrived(each.live_id);
+  };
+  if (copier == nullptr || std::ranges::none_of(current_->messages, has_arrived))
+    return skip_stored();
+  const auto skip = [self = shared_from_this()] {
+    if (self->is_closed_) return;
+    if (const SessionCopier* const now = self->link_->realm.upkeep().copier())
+      for (Arrived& each : self->current_->messages)
+        each.is_done = each.is_done || now->live_ids().is_stored(each.live_id);
+    self->skip_stored();
+  };
+  copier->after_copies([home = &link_->reactor, skip] { home->mailbox().post(skip); });
 }
 
 // The duplicate window of the queues is not enough, because the server may have been down for longer.

@@ -12,6 +12,7 @@
 #include <vector>
 
 #include "server/buffers/memory/ledger.h"
+#include "server/parts/mqtt/peers/live_ids.h"
 #include "server/parts/mqtt/peers/peer_protocol.h"
 #include "server/parts/mqtt/peers/queue_frames.h"
 
@@ -33,6 +34,7 @@ class QueueReceiver final : public PeerProtocol,
     std::string id;    // empty for QoS 1
     QueuePosition position = {};
     QueuePosition before = {};  // of the previous message of its batch; 0: there is none
+    LiveIds::Key live_id = {};
     bool is_in_doubt = false, is_done = false;
   };
   // The messages of one or more frames.
@@ -46,6 +48,7 @@ class QueueReceiver final : public PeerProtocol,
   void take(const PeerFrame& frame);
   Arrived copy_of(const proto::Message& message, QueuePosition position, uint64_t left_ms) const;
   void advance();
+  void skip_live();
   void skip_stored();
   void write_in_turn();
   void write();

@@ -5,6 +5,7 @@
 #include <utility>
 
 #include "protocol/header_edit.h"
+#include "protocol/mqtt/message_id.h"
 #include "protocol/to_size.h"
 #include "server/broker/broker.h"
 #include "server/broker/reactor.h"
@@ -198,9 +199,10 @@ bool QueueTransfer::add(const QueueReader::Queued& queued, proto::PeerFrameWrite
     if (left_ms <= -kGraceMs) return false;
     note += ' ' + std::to_string(std::max<int64_t>(left_ms, 1));
   }
-  if (channel.fits(headers, headers.size() + message.body().size()) &&
-      frame.add(message.subject, reply, headers, message.body(), note))
-    return true;
+  const auto fits = [&] { return channel.fits(headers, headers.size() + message.body().size()); };
+  // If the id makes it too large, the live copy has not crossed either.
+  if (!fits()) proto::remove_header(headers, proto::mqtt::kIdHeader);
+  if (fits() && frame.add(message.subject, reply, headers, message.body(), note)) return true;
   link_->realm.upkeep().count_dropped();
   link_->realm.peer_queues().dropped().add(
       message.subject, Error{Errc::invalid_argument, 0, "mqtt",
