@@ -50,6 +50,7 @@ class Room:
         self._burst = workload.pick("burst", [1, 30, 30])
         self._workload, self._client = workload, client
         self._is_counted = False
+        self.hidden_gaps: Exemption | None = None
         create_stream(workload, client, **LIMITS[self.limit])
 
     def add(self) -> Entry:
@@ -114,7 +115,7 @@ class Room:
             expect(not missed & stored or self.limit == "age", "a reader skips no stored message", *evidence)
             if not before.sequence:
                 continue
-            expect(after.has_gap or not missed, "each jump has a reported gap", *evidence)
+            expect(after.has_gap or not missed, "each jump has a reported gap", *evidence, unless=self.hidden_gaps)
             expect(not after.has_gap or (between and self.limit != "none"),
                    "no gap is reported where nothing can be missing", *evidence)
             if after.has_gap and not self._is_counted:

@@ -4,11 +4,14 @@ import json
 from functools import partial
 
 from tests.swarm.connection import retries
+from tests.swarm.exemptions import Documented
 from tests.swarm.http_client import HttpClient, read_events_forever
 from tests.swarm.room import Reader, Room
 from tests.swarm.streams import create_stream
 from tests.swarm.topology import Site
 from tests.swarm.workload import DISK_ERROR, Workload
+
+OLD_MIRROR = Documented("GUARANTEES_APPENDIX.md#web-pages", "the previous release does not record what a mirror has missed")
 
 
 class HttpHistory(Workload):
@@ -31,6 +34,8 @@ class HttpHistory(Workload):
         self.room = Room(self, client)
         if self.stream != self.name:
             create_stream(self, client, self.stream, mirror={"name": self.name})
+            if self.node.lives[0].is_old_release:
+                self.room.hidden_gaps = OLD_MIRROR
         for reader in self.room.readers:
             self.spawn(partial(self.follow, reader), background=True)
 
