@@ -325,6 +325,23 @@ def case_a_subscription_without_a_queue_is_granted_only_with_a_new_one():
         equal(home.keeper("lamp").next().payload, b"kept")
 
 
+def case_a_member_without_a_queue_takes_no_messages_of_its_group():
+    """A crash during an UNSUBSCRIBE leaves a session's record without its queue."""
+    jobs = "$share/workers/jobs"
+    with Gated() as home:
+        home.keeper("leaving").subscribe(jobs, qos=1)
+        [queue] = home.queues()
+        home.keeper("staying").subscribe(jobs, qos=1)
+        with home.without_mqtt():
+            check(home.api("CONSUMER.DELETE.$MQTT_msgs." + queue)["success"])
+            home.disk.set_failing_writes(True)
+        sender = home.device(version=5)
+        check(all(sender.publish("jobs", "refused", qos=1) >= 0x80 for _ in range(20)), "a job is confirmed")
+        home.disk.set_failing_writes(False)
+        leaving = home.keeper("leaving")
+        wait_until(lambda: sender.publish("jobs", "stored", qos=1) == 0 and leaving.waiting())
+
+
 def case_the_gate_shows_an_early_acknowledgement():
     with Gated(STORE.replace("{", '{ sync_interval: "2m",')) as home:
         home.keeper("lamp").subscribe("x", qos=1)

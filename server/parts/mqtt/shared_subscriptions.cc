@@ -93,6 +93,15 @@ void SharedSubscriptions::remove(const QueueFilter& wish, const std::string& has
   is_empty_.store(members_.empty(), std::memory_order_release);
 }
 
+void SharedSubscriptions::set_has_queue(const QueueFilter& wish, const std::string& client_id,
+                                        bool has_queue) {
+  if (wish.group.empty()) return;
+  const Seat seat{wish.group, wish.pattern, proto::short_hash(client_id)};
+  const std::lock_guard lock(mutex_);
+  if (const auto found = members_.find(seat); found != members_.end())
+    found->second.has_queue = has_queue;
+}
+
 void SharedSubscriptions::set_imports(std::shared_ptr<const StreamImports> imports) {
   const std::lock_guard lock(mutex_);
   router::SubRef ref = owner_;
@@ -195,7 +204,7 @@ std::string SharedSubscriptions::taker_for(uint32_t number, std::string_view sub
 bool SharedSubscriptions::accepts(const Seat& seat, std::string_view subject,
                                   int64_t noted_ns) const {
   const auto found = members_.find(seat);
-  return found != members_.end() && found->second.since_ns <= noted_ns &&
+  return found != members_.end() && found->second.has_queue && found->second.since_ns <= noted_ns &&
          may_read(found->second.permissions.get(), std::get<1>(seat), std::get<0>(seat), subject);
 }
 

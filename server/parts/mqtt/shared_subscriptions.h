@@ -56,6 +56,8 @@ class SharedSubscriptions {
   void add(const QueueFilter& wish, const std::string& hash, const Origin* device,
            std::shared_ptr<const PermissionSet> permissions, int64_t since_ns);
   void remove(const QueueFilter& wish, const std::string& hash);
+  // A seat takes no messages while the session's queue lacks its filter. Does nothing if there is no such seat.
+  void set_has_queue(const QueueFilter& wish, const std::string& client_id, bool has_queue);
   // Seats also get the messages of these stream imports, which may be null.
   void set_imports(std::shared_ptr<const StreamImports> imports);
   // Removes all seats.
@@ -86,6 +88,7 @@ class SharedSubscriptions {
     uint32_t number = 0;
     std::shared_ptr<const PermissionSet> permissions;
     int64_t since_ns = 0;
+    bool has_queue = true;
   };
   // The reactor and the slot of a device.
   using Place = std::pair<uint16_t, uint32_t>;

@@ -440,7 +440,8 @@ class Loader : public std::enable_shared_from_this<Loader> {
       if (is_whole) continue;
       ++saving_;
       std::make_shared<OpenSession>(realm_, reactor_, Origin(), session)
-          ->save([self = shared_from_this()](const OpenSession::Saved& saved) {
+          ->save([self = shared_from_this(), loaded = session](const OpenSession::Saved& saved) {
+            if (!saved.queue_result.ok()) self->suspend_seats(*loaded);
             self->has_unsaved_ |= !saved.queue_result.ok() || !saved.record_result.ok();
             if (--self->saving_ == 0) self->copy_missed();
           });
@@ -455,11 +456,24 @@ class Loader : public std::enable_shared_from_this<Loader> {
     const std::vector<std::string> stored =
         stored_patterns(broker_, api_.account(), session.consumer);
     if (stored.size() == 1 && stored.front() == ">") return false;  // it may have to be narrowed
-    const auto is_covered = [&stored](const std::string& wanted) {
+    return covers_all(stored, queue_patterns(session.client_id, wishes));
+  }
+
+  static bool covers_all(const std::vector<std::string>& stored,
+                         const std::vector<std::string>& patterns) {
+    return std::ranges::all_of(patterns, [&stored](const std::string& wanted) {
       const auto covers = [&](const std::string& each) { return proto::is_subset(wanted, each); };
       return std::ranges::binary_search(stored, wanted) || std::ranges::any_of(stored, covers);
-    };
-    return std::ranges::all_of(queue_patterns(session.client_id, wishes), is_covered);
+    });
+  }
+
+  // The stream would confirm and discard the group's messages for a seat that no queue covers.
+  void suspend_seats(const Session& session) {
+    const std::vector<std::string> stored =
+        stored_patterns(broker_, api_.account(), session.consumer);
+    for (const QueueFilter& wish : session.collected)
+      if (!wish.group.empty() && !covers_all(stored, queue_patterns(session.client_id, {wish})))
+        realm_.upkeep().seats().set_has_queue(wish, session.client_id, false);
   }
 
   void drop_leftovers(const std::vector<std::string>& queues) {

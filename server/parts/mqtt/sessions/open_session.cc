@@ -195,6 +195,8 @@ void OpenSession::set_queue(const QueueStats& look) {
       self->collect(part->removed, part->added);
     else if (*wishes != self->session_->collected)
       self->collect(QueueFilters(self->session_->collected), *wishes);
+    for (const QueueFilter& wish : *wishes)
+      self->realm_.upkeep().seats().set_has_queue(wish, self->session_->client_id, true);
     if (!begins) return self->write_record();
     // A message that just missed the queue has to reach the device live, before the device relies on the queue.
     self->api().after_publishes([self] { self->write_record(); });
