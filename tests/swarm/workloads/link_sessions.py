@@ -3,6 +3,7 @@
 from tests.swarm.exemptions import Documented, Exemption
 from tests.swarm.mqtt_client import FULL_STORE_ORDER, MqttClient, MqttPort
 from tests.swarm.order import overtakers
+from tests.swarm.streams import read_stream
 from tests.swarm.topology import Fleet
 from tests.swarm.workload import Workload
 
@@ -20,26 +21,32 @@ class LinkSessions(Workload):
         self.ports = [MqttPort(self, node) for node in self.nodes]
         self.levels = [int(level) for level in self.pick("qos", ["1", "2", "12"])]
         self.sleeps = self.chance("sleeps")
+        self.queue_counts = [len(self.nodes), *[2] * len(edges)]
         self.is_announced = False
 
     def set_up(self) -> None:
         self.readers = [MqttClient(port, f"reader-{port.node.name}") for port in self.ports]
         self.senders = [MqttClient(port, f"sender-{port.node.name}") for port in self.ports]
+        self.operators = [self.connect(node) for node in self.nodes]
         for reader in self.readers:
             reader.subscribe(f"{self.name}/#", 2)
 
     def have_queues(self) -> bool:
         """A subscription counts once the other servers have stored it: each has one queue for its reader, and one for each link."""
-        wanted = [len(self.nodes), *[2] * (len(self.nodes) - 1)]
         try:
             reports = [str(node.server.json("/jsz?consumers=true&config=true")) for node in self.nodes]
         except (OSError, ValueError, AssertionError):
             return False
-        return [report.count(f"'$MQTT.msgs.{self.name}.>'") for report in reports] == wanted
+        return [report.count(f"'$MQTT.msgs.{self.name}.>'") for report in reports] == self.queue_counts
+
+    def have_stored_queues(self) -> bool:
+        """Monitoring shows a queue before it is stored. The record of its session is stored after it."""
+        records = [read_stream(operator, "$MQTT_sess").values() for operator in self.operators]
+        return [sum(f'"{self.name}/#"'.encode() in each.data for each in stored) for stored in records] == self.queue_counts
 
     def run(self) -> None:
         while not self.is_announced and self.running(0.05):
-            self.is_announced = self.have_queues()
+            self.is_announced = self.have_queues() and self.have_stored_queues()
         while self.running(0.04):
             sender = self.random.choice(self.senders)
             for _ in range(min(self.random.randint(1, 4), 10 - len(sender.in_flight()))):

@@ -1,8 +1,12 @@
 """A device sets and deletes retained messages. A new subscriber gets the last confirmed value, or a later one."""
 
+from tests.swarm.exemptions import Documented
 from tests.swarm.ledger import label_of
 from tests.swarm.mqtt_client import MqttClient, MqttPort
 from tests.swarm.workload import Workload
+
+BEFORE_FIRST_LINK = Documented("GUARANTEES_APPENDIX.md#retained-messages-across-a-link",
+                               "an edge returns a value that was deleted before both servers were upgraded and linked")
 
 
 class MqttRetained(Workload):
@@ -36,6 +40,9 @@ class MqttRetained(Workload):
         reader.await_labels([reader.publish(topic, 0).label for topic in self.topics], "a subscriber gets new messages")
         reader.sleep()
         found = {message.topic: label_of(message.payload) for message in reader.received if message.retain}
+        may_return = self.node.lives[0].is_old_release and self.node.has_logged("Leafnode connection created")
+        deleted = {publish.topic for publish in self.device.published if not publish.payload}
         for topic, labels in allowed.items():
             self.expect(found.get(topic, "") in labels, "a confirmed retained value or deletion stays in force",
-                        topic, "has", found.get(topic), "instead of", labels)
+                        topic, "has", found.get(topic), "instead of", labels,
+                        unless=BEFORE_FIRST_LINK if may_return and topic in deleted else None)
