@@ -17,6 +17,7 @@ import socket
 import subprocess
 import sys
 import tempfile
+import threading
 import time
 from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
@@ -211,6 +212,7 @@ class ServerProcess:
         self.folder = Path(tempfile.mkdtemp(prefix="pipit-test-"))
         self.binary = str(binary)
         self._text = ""
+        self._reading = threading.Lock()
         self.selector = selectors.DefaultSelector()
         try:
             program = os.path.abspath(binary) if os.sep in str(binary) else str(binary)  # it runs in a folder of its own
@@ -321,16 +323,21 @@ class ServerProcess:
             if len(found) >= count:
                 return found[count - 1]
             left = deadline - time.monotonic()
-            if left <= 0 or not self.selector.select(left):
+            if left <= 0:
                 raise Missing(f"no {pattern!r} in:\n{self._text}")
-            piece = self.process.stderr.read()
+            # Another thread may read the awaited line, which would not end this wait.
+            if not self.selector.select(min(left, 1)):
+                continue
+            with self._reading:
+                piece = self.process.stderr.read()
+                self._text += (piece or b"").decode()
             if piece == b"":
                 raise Missing(f"ended before {pattern!r}:\n{self._text}")
-            self._text += (piece or b"").decode()
 
     def read_log(self):
         """What the current process has written to stderr so far."""
-        self._text += (self.process.stderr.read() or b"").decode(errors="replace")
+        with self._reading:
+            self._text += (self.process.stderr.read() or b"").decode(errors="replace")
         return self._text
 
     def forget_log(self):
