@@ -331,7 +331,7 @@ class ServerProcess:
             with self._reading:
                 piece = self.process.stderr.read()
                 self._text += (piece or b"").decode()
-            if piece == b"":
+            if piece == b"" and len(re.findall(pattern, self._text, re.MULTILINE)) < count:
                 raise Missing(f"ended before {pattern!r}:\n{self._text}")
 
     def read_log(self):
