@@ -52,7 +52,7 @@ class ConsumerRenewal {
   void on_opened(bool is_durable, uint64_t start_seq, uint64_t proven_end);
   // True while the open consumer must not acknowledge. A request without a reply ends this after ten seconds.
   bool defers_acks() const { return defers_acks_; }
-  // A delivery has reported a backlog. The reply may be behind it, and flow control ends it, so those seconds begin again.
+  // Call it when a delivery reports a backlog. It restarts the ten seconds, because the reply may arrive after that backlog.
   void on_backlog(int64_t now_ns);
   // The open consumer has acknowledged its deliveries. `first_seq` is the sequence of its first one.
   void on_acknowledged(uint64_t first_seq);
@@ -95,7 +95,7 @@ class ConsumerRenewal {
   std::string undeleted_;
   Question question_ = Question::replaced_info;  // of the latest request
   bool defers_acks_ = false;
-  bool has_repeated_ = false;  // step 3 is done; on a congested link, repeating it might never end
+  bool has_repeated_ = false;  // step 3 has run, so later acknowledgements do not trigger it again
   bool lacks_retention_ = false;  // the origin has not answered that question
   bool is_inherited_ = true;      // an earlier start may have acknowledged by the current consumer
   uint64_t start_seq_ = 0;  // the open consumer will not deliver the proven copies before this one

@@ -1,4 +1,4 @@
-// The header that tells a message with QoS 2 from equal ones. A linked server recognises its second copy by it.
+// The header with the random id of a QoS 2 message. A linked server uses the id to drop a second copy of that message.
 #pragma once
 #include <cstddef>
 #include <string_view>

@@ -2,7 +2,7 @@
 //
 //   Nmqtt-Pub: 1              the QoS of the publisher, on every message of an MQTT client
 //   Nmqtt-Retain: 1           it was published with RETAIN
-//   Nmqtt-Id: 7hT0qLx2VbN4    tells a message with QoS 2 from equal ones, if its server may have links (peers/live_ids.h)
+//   Nmqtt-Id: 7hT0qLx2VbN4    the random id that a server with `leafnodes` adds to a QoS 2 message (peers/live_ids.h)
 //   Content-Type: text/json   the content type
 //   Nmqtt-Type: a/b%20        precedes that line with %XX, if the content type has spaces at an end, which a header loses
 //   Nmqtt-Correlation: aGk=   correlation data, as base64
