@@ -391,6 +391,16 @@ def case_the_id_of_qos_2_does_not_make_a_message_too_large_for_the_peer():
         equal(until_the_end(hub.keeper("office")), [largest])
 
 
+def case_the_id_of_qos_2_does_not_keep_a_message_from_a_subscriber_of_the_peer():
+    with Fleet("max_payload: 1000") as fleet, fleet.hub.program() as office:
+        edge = fleet.add("van")
+        office.subscribe("up.*")
+        await_link_interest(edge, "up.*")
+        largest = "x" * (1000 - len(b"NATS/1.0\r\nNmqtt-Pub: 2\r\n\r\n"))
+        send(edge, "up/a", [largest, largest + "x", "end"])
+        equal([office.next().data, office.next().data], [largest.encode(), b"end"])
+
+
 def case_an_edge_with_two_users_of_one_account_gets_nothing_back():
     users = "authorization { users: [ { user: one, password: x }, { user: two, password: x } ] }"
     with Fleet(users) as fleet:

@@ -17,6 +17,7 @@
 #include "protocol/leaf/leaf_writer.h"
 #include "protocol/limits.h"
 #include "protocol/message_ids.h"
+#include "protocol/mqtt/message_id.h"
 #include "protocol/permit.h"
 #include "protocol/quote.h"
 #include "protocol/sender_headers.h"
@@ -90,14 +91,13 @@ bool is_from_outbox(const proto::Message& message, uint64_t origin_cid) {
   return own != nullptr && (own->jetstream.enabled || !own->service_imports.empty());
 }
 
-// The headers of a replayed job without those of its dead letter, so that it is as small as it was published. Nothing: the
-// message is no such job.
-[[gnu::cold]] std::optional<std::string> headers_of_replay(std::string_view reply,
-                                                           std::string_view block) {
-  const auto ack = js::parse_ack_subject(reply.substr(0, reply.find('@')));
-  if (!ack || !ack->is_replay) return {};
+// Removes the id of a QoS 2 message, and the dead letter's headers from a replayed job. What a server has added must not make
+// a message too large for the link.
+[[gnu::cold]] std::string headers_as_published(std::string_view reply, std::string_view block) {
   std::string headers(block);
-  proto::remove_headers_beginning(headers, js::letter::kPrefix);
+  proto::remove_header(headers, proto::mqtt::kIdHeader);
+  const auto ack = js::parse_ack_subject(reply.substr(0, reply.find('@')));
+  if (ack && ack->is_replay) proto::remove_headers_beginning(headers, js::letter::kPrefix);
   return headers;
 }
 
@@ -156,9 +156,9 @@ Delivered LeafLink::deliver(const router::SubRef& ref, const proto::Message& mes
   if (peer_.max_payload > 0 && size > to_size(peer_.max_payload) &&
       is_too_large(message.headers(), size)) [[unlikely]] {
     scoped =
-        headers_of_replay(message.reply, scoped ? std::string_view(*scoped) : message.headers());
-    if (scoped) size = scoped->size() + message.body().size();
-    if (!scoped || is_too_large(*scoped, size))
+        headers_as_published(message.reply, scoped ? std::string_view(*scoped) : message.headers());
+    size = scoped->size() + message.body().size();
+    if (is_too_large(*scoped, size))
       return drop_message(
           message.subject, size,
           '"' + peer_.server_name + "\" has a max_payload of " + std::to_string(peer_.max_payload));

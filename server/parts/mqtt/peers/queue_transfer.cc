@@ -200,7 +200,7 @@ bool QueueTransfer::add(const QueueReader::Queued& queued, proto::PeerFrameWrite
     note += ' ' + std::to_string(std::max<int64_t>(left_ms, 1));
   }
   const auto fits = [&] { return channel.fits(headers, headers.size() + message.body().size()); };
-  // If the id makes it too large, the live copy has not crossed either.
+  // The link removes the id from the live copy for the same reason.
   if (!fits()) proto::remove_header(headers, proto::mqtt::kIdHeader);
   if (fits() && frame.add(message.subject, reply, headers, message.body(), note)) return true;
   link_->realm.upkeep().count_dropped();
