@@ -19,6 +19,7 @@ FILES = {
     "good.cc": '#include "x/a.h"\nstd::vector<int> f(const A& a) { return a.all; }  // std::set\n',
     "no_set.cc": '#include "x/a.h"\nstd::set<int> g();\n',
     "no_a.cc": "int h(const A& a);\n",
+    "pack.cc": "template <class... A>\nvoid call(A... arguments);\n",
     "b.h": "#pragma once\nstruct B;\nconstexpr int kMany = 2;\nint count_b(const B& b);\n",
     "no_b.cc": "int i = x::count_b(kMany);\nvoid count_a(int kFew);\n",
 }

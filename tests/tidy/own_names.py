@@ -29,7 +29,9 @@ FUNCTION = re.compile(
 )
 FORWARD = re.compile(r"^(?:class|struct) (\w+);", re.MULTILINE)
 # Anywhere: forward declarations, members, variables, parameters.
-TYPE_ANYWHERE = re.compile(rf"\b{KIND}(\w+)|\busing (\w+) =|\busing [\w:]*::(\w+);|\btypename (\w+)")
+TYPE_ANYWHERE = re.compile(
+    rf"\b{KIND}(\w+)|\busing (\w+) =|\busing [\w:]*::(\w+);|\b(?:typename|typename\.\.\.|class\.\.\.) (\w+)"
+)
 ENUMERATORS = re.compile(r"\benum (?:class )?\w*(?: : [\w:]+)? \{([^}]*)\}")
 VALUE = re.compile(r"[\w>&*\]](?<!\breturn)(?<!\bco_yield)(?<!\bnew)(?<!\belse)\s+[*&]*(\w+)\s*(?:[({=;,)\[:]|$)", re.MULTILINE)
 FUNCTION_POINTER = re.compile(r"\(\*(\w+)\)\(")
