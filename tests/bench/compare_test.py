@@ -43,8 +43,9 @@ class Tree(tempfile.TemporaryDirectory):
     def pages(self):
         return [(self.root / page).read_text() for page in PAGES]
 
-    def cells(self, title):
-        [row] = [line for line in self.pages()[0].splitlines() if line.startswith(f"| {title}")]
+    def cells(self, table: str, title: str) -> list[str]:
+        rows = self.pages()[0].partition(f"<!--bench:{table}-->")[2].partition("<!--end-->")[0]
+        [row] = [line for line in rows.splitlines() if line.startswith(f"| {title}")]
         return [cell.strip() for cell in row.split("|")[2:-1]]
 
 
@@ -62,7 +63,7 @@ def pages_come_from_saved_figures():
 
         tree.compare("--from", tree.figures, pipit="/nowhere")
         equal(tree.runs(), runs)
-        equal(tree.cells("hub, 20 edges |")[0], "10,000")
+        equal(tree.cells("delay", "hub, 20 edges |")[0], "10,000")
         check("`js-bucket-small`" not in tree.pages()[1] and "`delay-tcp-10`, `p99_us`" in tree.pages()[1])
         equal(len(ElementTree.parse(tree.root / "docs/delay.svg").findall("{*}circle")), 6)
         written = tree.pages()
@@ -77,11 +78,11 @@ def a_failure_loses_nothing():
         first = tree.runs()["pubsub-16"]
         said = tree.compare("--from", tree.figures, "--only", "^pubsub-1k|rr64", pipit=shutil.which("false"), status=1)
         check("FAILED pubsub-1k, Pipit: the server ended with 1" in said, said)
-        ours, theirs, floor = tree.cells("16 bytes, request")
+        ours, theirs, floor = tree.cells("messages", "16 bytes, request")
         check(ours == "failed" and theirs[0].isdigit() and floor[0].isdigit(), ours, theirs, floor)
 
         tree.compare("--from", tree.figures, "--missing", "--only", "^pubsub-(16|1k)|rr64")
-        check("failed" not in tree.cells("1 KiB |") + tree.cells("16 bytes, request"))
+        check("failed" not in tree.cells("messages", "1 KiB |") + tree.cells("messages", "16 bytes, request"))
         equal(tree.runs()["pubsub-16"], first)
 
 
@@ -105,9 +106,9 @@ def storage_tables_are_written_alone():
         before = tree.pages()
         tree.compare("--storage", "--load", "/nowhere")
         equal(without_them(tree.pages()), without_them(before))
-        plain, with_id = (int(tree.cells(title)[0]) for title in ("200 bytes |", "200 bytes with an id |"))
+        plain, with_id = (int(tree.cells("disk", title)[0]) for title in ("200 bytes |", "200 bytes with an id |"))
         check(200 < plain < with_id - 32 < 600, plain, with_id)
-        equal(len(tree.cells("copying a message, with 1 → 10 sources")), 2)
+        equal(len(tree.cells("sources", "copying a message, with 1 → 10 sources")), 2)
 
 
 def unpinned_figures_are_written_alone() -> None:
@@ -116,10 +117,10 @@ def unpinned_figures_are_written_alone() -> None:
 
     with Tree() as tree:
         before, title = tree.pages(), "million messages of 128 bytes"
-        old_cells = tree.cells(title)
+        old_cells = tree.cells("unpinned", title)
         tree.compare("--unpinned")
         equal(without_them(tree.pages()), without_them(before))
-        cells = tree.cells(title)
+        cells = tree.cells("unpinned", title)
         check(cells != old_cells and [cell[:1].isdigit() for cell in cells] == [True, True], cells)
 
 
@@ -129,14 +130,14 @@ def site_figures_are_written_alone():
         return [re.sub(rf"(?m)(?s:<!--bench:site-->.*?<!--end-->)|^\| ({rows}).*\n", "", page) for page in pages]
 
     with Tree() as tree:
-        before, light_load = tree.pages(), tree.cells("TCP, 1%")
+        before, light_load = tree.pages(), tree.cells("delay", "TCP, 1%")
         said = tree.compare("--site", "--save", tree.figures)
         check("FAILED" not in said, said)
         equal(without_them(tree.pages()), without_them(before))
         for name, deliveries in (("site-ws-rooms", 8000), ("site-wss-rooms-two", 8000), ("site-wss-all", 400)):
             equal({run["messages"] for [run] in tree.runs()[name].values()}, {deliveries})
         performance, goals, _ = tree.pages()
-        check(tree.cells("TCP, 1%") != light_load, light_load)
+        check(tree.cells("delay", "TCP, 1%") != light_load, light_load)
         equal((performance.count("| a delivery: "), goals.count("| `site-ws")), (3, 12))
 
 
