@@ -19,6 +19,7 @@ SCALE = float(os.environ.get("TORTURE_SCALE", "1"))
 HANG_S = 3600
 SEEDS_PER_RUN = 10**6  # runs of the same test get disjoint ranges of seeds
 SYNC_GATE = "tests/support/sync_gate.so"
+ODD_MACHINE = "tests/torture/machine.so"
 SIMULATED_DISK = ("tests/sim/disk_journal.so", "tests/sim/power_cut")
 
 
@@ -46,7 +47,7 @@ def script(path: str | Path, *arguments: object, broker: str = "pipit", needs: t
 def swarm(first_seed: int, count: int) -> Run:
     broker, seeds = "tests/broker/pipit", f"{first_seed}-{first_seed + count - 1}"
     return Run([sys.executable, str(TESTS / "swarm/run.py"), "--pipit", broker, "--seeds", seeds],
-               (broker, SYNC_GATE, *SIMULATED_DISK))
+               (broker, SYNC_GATE, ODD_MACHINE, *SIMULATED_DISK))
 
 
 def memory_parts() -> dict[str, list[Run]]:
